@@ -6,25 +6,30 @@
 //   dist/lru/index.js    ├─ esbuild, bundled ─┤ dist/commonjs/lru.js ...     and the code that several of them share
 //   ...                  ┘                    └ dist/commonjs/shared-*.js
 //   dist/**/*.d.ts ─────── copied ───────────── dist/commonjs/**/*.d.ts      those that the public types use
+//   pino, pino-pretty ──── esbuild, bundled ─── dist/commonjs/pino*.js       with licenses.txt
 //
 // esbuild can split shared code only out of ES modules, so the bundles are built as ES modules and then converted.
-// The script also writes dist/entries, where bundlers enter the package.
-// Decision 0023 in docs/internals/decisions explains why the package has both forms.
+// The script also writes dist/entries, where bundlers enter the package and find its ES modules.
+// Decision 0023 in docs/internals/decisions explains why the package has both forms, and 0077 what it leaves out.
 
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, posix, relative } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { build, transform } from 'esbuild';
-import { entryPoints } from './entry-points.mjs';
+import { edgeModules, entryPoints, SHIPPED_MODULES } from './entry-points.mjs';
+import { bundledLicenses, licenseBanner } from './licenses.mjs';
+import { root } from './setup.mjs';
 
-const dist = join(dirname(dirname(fileURLToPath(import.meta.url))), 'dist');
+const dist = join(root, 'dist');
 const target = join(dist, 'commonjs');
+const entriesTarget = join(dist, 'entries');
 const library = Object.fromEntries(entryPoints.map(({ bundle, path }) => [bundle, path]));
 const programs = {
   command: 'cli/main',
   register: 'postgres/register/register',
   worker: 'server/cluster/agent/worker/agent-worker',
 };
+/** Only the command's log imports these packages. They are bundled, so that users of the library need not install them. */
+const logPackages = ['pino', 'pino-pretty'];
 
 /** Preserves each module's `import.meta.url`, which it uses to find neighboring files such as a worker's script. */
 const originalUrls = {
@@ -33,7 +38,7 @@ const originalUrls = {
     onLoad({ filter: /\.js$/ }, ({ path }) => {
       const code = readFileSync(path, 'utf8');
       if (!code.includes('import.meta.url')) return undefined;
-      const place = JSON.stringify(relative(target, path).replaceAll('\\', '/'));
+      const place = JSON.stringify(pathFrom(target, path));
       const url = `new URL(${place}, pathToUrl(__dirname + '/')).href`;
       const contents = `import { pathToFileURL as pathToUrl } from 'node:url';\n${code.replaceAll('import.meta.url', url)}`;
       return { contents };
@@ -49,6 +54,12 @@ const sharedImport = /^import \{([^}]*)\} from ("\.\/shared-[^"]+");$/gm;
 const asConstants = (_, names, path) => `const {${names.replaceAll(' as ', ': ')}} = require(${path});`;
 /** Dynamic imports of other bundles and of pg become calls of `require`, which is faster, and also works under Jest. */
 const laterImport = /\bimport\(("\.\/shared-[^"]+"|"pg")\)/g;
+const logImport = new RegExp(`\\bimport\\("(${logPackages.join('|')})"\\)`, 'g');
+
+/** The path by which a module finds a file that is not a module, such as lua.wasm. */
+const neighborPath = /(?<=new URL\(')[^']+(?=', import\.meta\.url\))/g;
+/** Only bundlers read the ES modules. Editors show the JSDoc comments of the declaration files. */
+const docComment = /^ *\/\*\*[\s\S]*?\*\/\n?/gm;
 
 async function scripts() {
   const { outputFiles } = await build({
@@ -72,7 +83,8 @@ async function scripts() {
     const name = relative(target, path);
     const source = text
       .replaceAll(sharedImport, asConstants)
-      .replaceAll(laterImport, 'Promise.resolve(require($1))');
+      .replaceAll(laterImport, 'Promise.resolve(require($1))')
+      .replaceAll(logImport, 'Promise.resolve(require("./$1.js"))');
     if (source.includes(' from "./shared-'))
       throw new Error(`${path} has an import of a shared bundle that could not be converted to constants.`);
     const { code, map } = await transform(source, {
@@ -85,12 +97,31 @@ async function scripts() {
     });
     // The name is added on the same line, so that the source map stays correct.
     const named = code.replaceAll(renamedClass, "$& static name = '$1';");
+    // The bundle does not name its map, because that is not shipped. coverage.mjs reads the map.
     return [
-      [name, `${named}//# sourceMappingURL=${name}.map\n`],
+      [name, named],
       [`${name}.map`, map],
     ];
   });
   return (await Promise.all(transformed)).flat();
+}
+
+/** The log uses pino only to format lines, so it needs none of the files that pino's transports load into worker threads. */
+async function logBundles() {
+  const { outputFiles, metafile } = await build({
+    absWorkingDir: root,
+    entryPoints: Object.fromEntries(logPackages.map((name) => [name, name])),
+    outdir: target,
+    bundle: true,
+    write: false,
+    format: 'cjs',
+    platform: 'node',
+    target: 'node20',
+    banner: licenseBanner,
+    metafile: true,
+  });
+  const bundles = outputFiles.map(({ path, text }) => [relative(target, path), text]);
+  return [...bundles, ['licenses.txt', bundledLicenses(metafile)]];
 }
 
 /** Collects the declaration files of the entry points, and all declaration files that they import. */
@@ -123,20 +154,52 @@ function withRelativeImports(path, text) {
  * A tool may choose a file with the `module` condition, and then leave the import to Node.js, which ignores that condition.
  * Each entry therefore resolves once more, so that it leads to the CommonJS files unless it really is bundled.
  */
-function writeEntries() {
-  mkdirSync(join(dist, 'entries'), { recursive: true });
-  for (const name of Object.keys(library))
-    writeFileSync(join(dist, 'entries', `${name}.js`), `export * from '#entries/${name}';\n`);
+function entries() {
+  return Object.keys(library).map((name) => [`${name}.js`, `export * from '#entries/${name}';\n`]);
 }
 
-writeEntries();
+/** Copies the ES modules that the entry points import. The originals cannot be shipped, because they name their source maps. */
+async function modules() {
+  const { metafile } = await build({
+    absWorkingDir: dist,
+    entryPoints: [...Object.values(library), ...edgeModules].map((path) => `./${path}.js`),
+    outdir: entriesTarget,
+    bundle: true,
+    splitting: true,
+    write: false,
+    format: 'esm',
+    platform: 'node',
+    packages: 'external',
+    metafile: true,
+  });
+  return Object.keys(metafile.inputs).map((path) => {
+    const [original, copy] = [join(dist, path), join(root, SHIPPED_MODULES, path)];
+    const code = readFileSync(original, 'utf8')
+      .replace(/^\/\/# sourceMappingURL=.*/m, '')
+      .replaceAll(docComment, '')
+      .replaceAll(neighborPath, (file) => pathFrom(dirname(copy), join(dirname(original), file)));
+    return [pathFrom(entriesTarget, copy), code];
+  });
+}
+
+function pathFrom(directory, file) {
+  return relative(directory, file).replaceAll('\\', '/');
+}
+
+/** Writes the files in their order, and removes all others from the directory. */
+function replaceFiles(directory, list) {
+  const files = new Map(list);
+  for (const [path, text] of files) {
+    mkdirSync(dirname(join(directory, path)), { recursive: true });
+    writeFileSync(join(directory, path), text);
+  }
+  for (const entry of readdirSync(directory, { recursive: true, withFileTypes: true })) {
+    const path = join(entry.parentPath ?? entry.path, entry.name);
+    if (entry.isFile() && !files.has(pathFrom(directory, path))) rmSync(path);
+  }
+}
+
+const [copies, ...bundles] = await Promise.all([modules(), scripts(), logBundles()]);
+replaceFiles(entriesTarget, [...entries(), ...copies]);
 // package.json is written last, because setup.mjs uses its modification time to decide whether the bundles are current.
-const files = new Map([...(await scripts()), ...types(), ['package.json', '{ "type": "commonjs" }\n']]);
-for (const [path, text] of files) {
-  mkdirSync(dirname(join(target, path)), { recursive: true });
-  writeFileSync(join(target, path), text);
-}
-for (const entry of readdirSync(target, { recursive: true, withFileTypes: true })) {
-  const path = join(entry.parentPath ?? entry.path, entry.name);
-  if (entry.isFile() && !files.has(relative(target, path).replaceAll('\\', '/'))) rmSync(path);
-}
+replaceFiles(target, [...bundles.flat(), ...types(), ['package.json', '{ "type": "commonjs" }\n']]);

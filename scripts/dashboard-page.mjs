@@ -1,9 +1,10 @@
 // Builds dist/dashboard-page, the files that `nuthatch dashboard` serves, from src/dashboard. The libraries of the page
 // are bundled, so users do not install them, and the page loads nothing from the internet.
 
-import { readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { build } from 'esbuild';
+import { bundledLicenses, licenseBanner } from './licenses.mjs';
 import { root } from './setup.mjs';
 
 const target = join(root, 'dist', 'dashboard-page');
@@ -17,16 +18,10 @@ const { metafile } = await build({
   minify: true,
   format: 'esm',
   target: ['chrome123', 'firefox120', 'safari17.5'],
-  banner: { js: '/*! The licenses of the bundled libraries are in licenses.txt. */' },
+  banner: licenseBanner,
   metafile: true,
   logLevel: 'warning',
 });
 
-const packages = Object.keys(metafile.inputs).flatMap(
-  (path) => /node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(path)?.[1] ?? [],
-);
-const licenses = [...new Set(packages)]
-  .sort()
-  .map((name) => `${name}\n\n${readFileSync(join(root, 'node_modules', name, 'LICENSE'), 'utf8')}`);
 // This file is written last, because setup.mjs uses its modification time to decide whether the page is current.
-writeFileSync(join(target, 'licenses.txt'), licenses.join('\n\n'));
+writeFileSync(join(target, 'licenses.txt'), bundledLicenses(metafile));

@@ -14,6 +14,7 @@
 
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { licenseOf } from './licenses.mjs';
 import { root } from './setup.mjs';
 
 const source = join(root, 'node_modules', 'wasmoon-lua5.1');
@@ -161,7 +162,7 @@ const notices = `lua.wasm is built from the package wasmoon-lua5.1, and contains
 
 These and wasmoon-lua5.1 each have the following license.
 
-${readFileSync(join(source, 'LICENSE'), 'utf8').trim()}
+${licenseOf(source)}
 
 Other math functions of musl have this notice:
 

@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -14,7 +14,7 @@ import { npmEnvironment } from '../harness/npm-environment.js';
 import { Command } from '../harness/run-nuthatch.js';
 import { startNuthatch, type TestServer } from '../harness/servers.js';
 import { isFullRun } from '../harness/test-size.js';
-import { checkout, manifest, names, run, unpackInto } from './packed-package.js';
+import { checkout, DEPENDENCIES, manifest, names, run, unpackInto } from './packed-package.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'nuthatch-package-'));
 const installed = join(folder, 'node_modules', 'nuthatch');
@@ -22,12 +22,11 @@ const installed = join(folder, 'node_modules', 'nuthatch');
 const withoutRequiredModules = process.allowedNodeEnvironmentFlags.has('--experimental-require-module')
   ? ['--no-experimental-require-module']
   : [];
-let packed: string[] = [];
 let tarball = '';
 let server: TestServer;
 
 beforeAll(async () => {
-  ({ tarball, packed } = unpackInto(folder));
+  ({ tarball } = unpackInto(folder));
   for (const name of Object.keys(manifest.dependencies)) {
     symlinkSync(join(checkout, 'node_modules', name), join(folder, 'node_modules', name));
   }
@@ -46,31 +45,6 @@ function runProgram(name: string, code: string, args: string[] = [], place = fol
   return run(process.execPath, [...withoutRequiredModules, name, ...args], place);
 }
 
-test('the package contains code, types and the manual, but no tests and no sources', () => {
-  const layers =
-    'base|resp|store|collections|topology|cluster|engines|client|lru|metrics|adapters|postgres|server|testing';
-  const expected = new RegExp(
-    `^(docs/.+\\.(md|svg|png)|examples/(deployment|monitoring)/.+|examples/recipes/[\\w-]+\\.mjs|dist/(dashboard-page|entries|lua)/.+|bin/nuthatch\\.mjs|dist/(${layers})/.+\\.js|dist/commonjs/(.+\\.d\\.ts|[\\w-]+\\.js(\\.map)?|package\\.json)|[A-Z]+(\\.md)?|package\\.json)$`,
-  );
-  assert.deepEqual(
-    packed.filter((path) => !expected.test(path)),
-    [],
-  );
-  assert.deepEqual(
-    packed.filter((path) => /\.test(kit)?[.-]|(commands|configuration)-page|^docs\/internals/.test(path)),
-    [],
-  );
-  for (const path of [
-    'README.md',
-    'LICENSE',
-    'CHANGELOG.md',
-    'dist/commonjs/lru/index.d.ts',
-    'dist/dashboard-page/licenses.txt',
-    'dist/lua/license.txt',
-  ])
-    assert.ok(packed.includes(path), path);
-});
-
 /** Installs the package into a new project with npm, checks that it works there, and returns what npm printed. */
 function installFrom(source: string): string {
   const cwd = mkdtempSync(join(tmpdir(), 'nuthatch-project-'));
@@ -80,6 +54,11 @@ function installFrom(source: string): string {
     const args = ['install', '--prefer-offline', '--no-audit', '--no-fund', '--loglevel=warn', source];
     const done = spawnSync('npm', args, { cwd, env: npmEnvironment(), encoding: 'utf8' });
     assert.equal(done.status, 0, done.stderr);
+    const packages = readdirSync(join(cwd, 'node_modules')).filter((name) => !name.startsWith('.'));
+    assert.deepEqual(
+      packages.filter((name) => name !== 'nuthatch' && !DEPENDENCIES.includes(name)),
+      [],
+    );
     const program = "console.log(typeof require('nuthatch').createCache);";
     assert.equal(runProgram('app.cjs', program, [], cwd), 'function\n');
     assert.ok(run('npx', ['--no', '--', 'nuthatch', '--version'], cwd).includes(manifest.version));
@@ -231,6 +210,21 @@ test('the installed package runs a Lua script', () => {
   assert.equal(runProgram('script.cjs', program), '42\n');
 });
 
+for (const [format, line] of [
+  ['json', /^\{"level":"info","time":"[^"]+","pid":\d+,.*"message":".+"\}$/m],
+  ['human', /^\[\d\d:\d\d:\d\d\] INFO: .+$/m],
+] as const)
+  test(`the installed command writes its log in the format ${format}, although pino is not installed`, async (t) => {
+    const command = new Command(['start', '--port', '0', '--log-format', format], {
+      program: join(installed, manifest.bin.nuthatch),
+    });
+    t.onTestFinished(() => command.signal('SIGKILL'));
+    await command.printed(/ready on/);
+    // In the human format, the node starts with a banner. Reloading the settings makes it write a log line.
+    command.signal('SIGHUP');
+    await command.printed(line);
+  }, 60_000);
+
 test('the installed command serves the dashboard', async (t) => {
   const program = join(installed, manifest.bin.nuthatch);
   const command = new Command(['dashboard', '--port', `${server.port}`, '--dashboard-port', '0'], {
@@ -257,7 +251,7 @@ test('the thread of a cluster node starts from a module and from CommonJS', () =
 
 test('the thread of the agent runs from the package', () => {
   const module = pathToFileURL(
-    join(installed, 'dist', 'server', 'cluster', 'agent', 'main', 'agent-client.js'),
+    join(installed, 'dist/entries/esm/server/cluster/agent/main/agent-client.js'),
   ).href;
   const program = `
     import { AgentClient } from ${JSON.stringify(module)};

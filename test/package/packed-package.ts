@@ -7,6 +7,8 @@ import { fileURLToPath } from 'node:url';
 
 export const checkout = fileURLToPath(new URL('../../../', import.meta.url));
 export const manifest = JSON.parse(readFileSync(join(checkout, 'package.json'), 'utf8'));
+/** All packages that npm installs together with this one. */
+export const DEPENDENCIES = ['commander', 'smol-toml'];
 /** The public modules that have exports, such as `nuthatch/lru`. */
 export const names = Object.keys(manifest.exports)
   .filter((name) => name !== './package.json' && name !== './register')

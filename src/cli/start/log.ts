@@ -2,8 +2,10 @@
  * The log of a node or a supervisor. It writes either one JSON object per line, or human-readable lines. Lines that
  * cannot be written are dropped and counted (see terminal/output.ts).
  *
- * Importing pino takes a quarter of the startup time, so it is imported only after the node has begun to listen. Until
+ * Importing pino would delay the startup, so it is imported only after the node has begun to listen. Until
  * then, messages are queued in `#early`.
+ *
+ * scripts/commonjs.mjs bundles pino and pino-pretty without the files of their worker threads, so transports do not work.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { escaped, escapedJson } from '../../admin/text/safe-text.js';
