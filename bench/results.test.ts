@@ -30,6 +30,25 @@ test('each table that a benchmark saves has its markers once on its page, and th
   assert.deepEqual(found.sort(), expected.sort());
 });
 
+/** Returns the rows outside of markers in which a cell is a measurement, such as `4,800`, `10.7 s` or `3 of 60`. */
+function typedMeasurements(page: string): string[] {
+  const lines = page.replace(/<!-- bench:(\S+) -->.*?<!-- \/bench:\1 -->/gs, '').split('\n');
+  return lines.filter((line) => line.startsWith('|') && /\|[\s*]*[-+−]?\d[\d.,]*(?![\w-])/.test(line));
+}
+
+test('a row of measurements is found outside of markers, but an explanation is not', () => {
+  const rows = ['| a | 4,800 |', '| a | **10.7 s** |', '|a|-5.8 %|', '| a | 3 of 60 |'];
+  assert.deepEqual(typedMeasurements(rows.join('\n')), rows);
+  assert.deepEqual(typedMeasurements(`<!-- bench:a -->\n${rows.join('\n')}\n<!-- /bench:a -->`), []);
+  assert.deepEqual(typedMeasurements('| web07 | "Mooncake", FAST 2025 | 1a1a11a/libCacheSim |'), []);
+});
+
+test('every table of measurements in docs/benchmarks is generated', () => {
+  const directory = new URL('../../docs/benchmarks/', import.meta.url);
+  for (const file of readdirSync(directory))
+    assert.deepEqual(typedMeasurements(readFileSync(new URL(file, directory), 'utf8')), [], file);
+});
+
 test('a table has a header, a separator and rows', () => {
   assert.equal(markdownTable(['a', 'b'], [['1', '2']]), '| a | b |\n| --- | ---: |\n| 1 | 2 |');
 });

@@ -41,6 +41,8 @@ export const tablePages = {
   'client:valkey': 'docs/benchmarks/client.md',
   hotkey: 'docs/benchmarks/client.md',
   deletes: 'docs/benchmarks/client.md',
+  tags: 'docs/benchmarks/client.md',
+  next: 'docs/benchmarks/client.md',
   lru: 'docs/benchmarks/client.md',
   'misses:servers': 'docs/benchmarks/eviction.md',
   'misses:policies': 'docs/benchmarks/eviction.md',
@@ -55,6 +57,11 @@ export const tablePages = {
   'queries:writes': 'docs/benchmarks/cached-queries.md',
   'queries:processes': 'docs/benchmarks/cached-queries.md',
   'queries:distance': 'docs/benchmarks/cached-queries.md',
+  'postgres:single': 'docs/benchmarks/postgres.md',
+  'postgres:bulk': 'docs/benchmarks/postgres.md',
+  'postgres:reads': 'docs/benchmarks/postgres.md',
+  'postgres:tracking': 'docs/benchmarks/postgres.md',
+  'postgres:tenants': 'docs/benchmarks/postgres.md',
 } as const;
 export type TableName = keyof typeof tablePages;
 

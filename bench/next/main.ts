@@ -3,11 +3,11 @@ import { parseArgs } from 'node:util';
 import { findContender, startServer } from '../node/servers.js';
 import { type Parsed, resolved } from '../options.js';
 import { askChild, preferChildren } from '../processes.js';
-import { describeMachine, markdownTable } from '../results.js';
+import { describeMachine, markdownTable, writeResults, writeTable } from '../results.js';
 import { median, ratioSpread } from '../statistics.js';
 import type { Answer, Question } from './next-process.js';
 
-type NextBenchOptions = Omit<Question, 'port'>;
+type NextBenchOptions = Omit<Question, 'port'> & { readonly save: string | undefined };
 
 export const help = `npm run bench -- next: the Next.js handlers, compared with @trieb.work/nextjs-turbo-redis-cache
 
@@ -18,17 +18,25 @@ It needs redis-server, and the packages of npm ci --prefix test/nextjs/apps --ig
 Options
   --rounds N     The number of rounds (default: 15).
   --ms N         The length of one measurement in milliseconds (default: 100).
-  --entries N    The number of pages that have the invalidated tag (default: 100000).`;
+  --entries N    The number of pages that have the invalidated tag (default: 100000).
+  --save NAME    Save the results in bench/results, and update the table in docs/benchmarks/client.md.`;
 
 export function parseOptions(given: string[]): Parsed<NextBenchOptions> {
   const text = { type: 'string' } as const;
-  const options = { help: { type: 'boolean', short: 'h' }, rounds: text, ms: text, entries: text } as const;
+  const options = {
+    help: { type: 'boolean', short: 'h' },
+    rounds: text,
+    ms: text,
+    entries: text,
+    save: text,
+  } as const;
   return resolved(
     () => parseArgs({ args: given, options }).values,
     (values, checks) => ({
       rounds: checks.number('rounds', values.rounds ?? '15', 1),
       ms: checks.number('ms', values.ms ?? '100', 1),
       entries: checks.number('entries', values.entries ?? '100000', 1),
+      save: values.save,
     }),
   );
 }
@@ -37,7 +45,7 @@ const SERVER_CORE = 0;
 const CLIENT_CORE = 1;
 
 export async function run(options: NextBenchOptions): Promise<number> {
-  describeMachine();
+  const machine = describeMachine();
   preferChildren(true);
   const redis = findContender('redis');
   if (typeof redis === 'string') {
@@ -60,5 +68,9 @@ export async function run(options: NextBenchOptions): Promise<number> {
   console.log(markdownTable(['', ...names], rows));
   const times = invalidations.map((ms, i) => `${names[i]}: ${median(ms).toFixed(1)} ms`);
   console.log(`Invalidating a tag of ${options.entries} pages: ${times.join(', ')}`);
+  if (options.save !== undefined) {
+    writeResults(options.save, { machine, options, redis: redis.name, names, rows, invalidations: times });
+    writeTable('next', markdownTable(['', ...names], rows));
+  }
   return 0;
 }

@@ -8,7 +8,14 @@ import { parseArgs } from 'node:util';
 import { missingPostgres, postgresPrograms } from '#test/harness/postgres.js';
 import { findRivals, thisBuild } from '../node/servers.js';
 import { list, type OptionChecks, type Parsed, resolved, userPath } from '../options.js';
-import { describeMachine, markdownTable, writeResults } from '../results.js';
+import {
+  describeMachine,
+  markdownTable,
+  type TableName,
+  tablePages,
+  writeResults,
+  writeTable,
+} from '../results.js';
 import { measureCatalog } from './catalog.js';
 import { measureBulk, measureLargeTransaction, measureSingleRows } from './changes.js';
 import { Deployment } from './deployment.js';
@@ -63,7 +70,7 @@ Options
   --quick                Run one round. The results are only rough.
   --valkey PATH          The valkey-server to use, or none (default: the newest from conda-forge).
   --other-postgres DIR   The programs of another version of PostgreSQL, which the part catalog measures too.
-  --save NAME            Save the results in bench/results.`;
+  --save NAME            Save the results in bench/results, and update the tables in docs/benchmarks/postgres.md.`;
 
 /** Returns the options, all problems together, or 'help'. */
 export function parseOptions(given: string[]): Parsed<PostgresBenchOptions> {
@@ -114,6 +121,11 @@ export async function run(options: PostgresBenchOptions): Promise<number> {
   } finally {
     await Promise.all(deployments.map((deployment) => deployment.stop()));
   }
-  if (options.save !== undefined) writeResults(options.save, { machine, options, tables });
+  if (options.save === undefined) return 0;
+  writeResults(options.save, { machine, options, tables });
+  for (const [part, { head, rows }] of Object.entries(tables)) {
+    const name = `postgres:${part}`;
+    if (name in tablePages) writeTable(name as TableName, markdownTable(head, rows));
+  }
   return 0;
 }

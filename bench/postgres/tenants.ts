@@ -30,7 +30,7 @@ export async function measureTenants(
       for (const [event, cells] of Object.entries(await measure(deployment, url, processes, rounds)))
         rows.push([event, ...[tables, processes, ...cells].map((cell) => numberText(cell))]);
     }
-  const head = ['', 'tables', 'processes', 'scans', 'pages', 'PostgreSQL, ms', 'one process, ms'];
+  const head = ['', 'tables', 'processes', 'scans', 'pages', 'CPU of PostgreSQL, ms', 'of one process, ms'];
   return { head, rows: rows.sort(([a], [b]) => b.localeCompare(a)) };
 }
 
