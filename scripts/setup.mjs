@@ -68,10 +68,11 @@ export function build({ checksTypes = true } = {}) {
   const start = performance.now();
   if (before === 0) process.stderr.write('Building Nuthatch. This takes a few seconds.\n');
   run(process.execPath, [compiler, '-b', root, ...(checksTypes ? [] : ['--noCheck'])], 'The build (tsc -b)');
-  bundle('commonjs.mjs', commonjs, newestBuild());
+  const lockfileMs = statSync(join(root, 'package-lock.json')).mtimeMs;
+  bundle('commonjs.mjs', commonjs, Math.max(newestBuild(), lockfileMs));
   // The compiler does not notice changes of the page's styles.
   bundle('dashboard-page.mjs', page, Math.max(newestBuild(), newestFile(join(root, 'src', 'dashboard'))));
-  bundle('lua-engine.mjs', lua, statSync(join(root, 'package-lock.json')).mtimeMs);
+  bundle('lua-engine.mjs', lua, lockfileMs);
   if (newestBuild() !== before) say('Built Nuthatch', start);
 }
 

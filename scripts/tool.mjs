@@ -36,7 +36,7 @@ const groups = {
     },
     coverage: {
       summary: 'Measures which lines the tests cover.',
-      args: ['node_modules/c8/bin/c8.js', process.execPath, join(root, 'scripts/test.mjs')],
+      args: ['node_modules/c8/bin/c8.js', process.execPath, join(root, 'scripts/coverage.mjs')],
     },
     show: {
       summary: 'Plays a scene that compares Nuthatch with other caches.',

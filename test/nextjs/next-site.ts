@@ -14,12 +14,7 @@ const run = promisify(execFile);
 const checkout = fileURLToPath(new URL('../../../', import.meta.url));
 const PROGRAM = 'node_modules/next/dist/bin/next';
 /** What the applications need of the package. Next.js loads the handler as CommonJS, but bundles the ES modules into pages. */
-const PACKAGE_PATHS = [
-  'package.json',
-  'dist/commonjs',
-  'dist/adapters/next/edge.js',
-  ...['entries', 'base', 'resp', 'store', 'topology', 'engines', 'client'].map((name) => `dist/${name}`),
-];
+const PACKAGE_PATHS = ['package.json', 'dist/commonjs', 'dist/entries'];
 /** A PNG of one pixel. */
 const PIXEL =
   'iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mP8z8BQDwAEhQGAhKmMIQAAAABJRU5ErkJggg==';
