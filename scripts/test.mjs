@@ -7,8 +7,10 @@
 //
 // `--verbose` lists every test with its output, and `--times` lists the files by the time that they took. All other options
 // are those of Vitest, such as `-t NAME`. The last line is always `N passed, N failed, N skipped`. The exit code is 0 only if
-// there was at least one test and none failed.
+// there was at least one test and none failed. Each failure is also appended to failures.log as soon as it happens.
 
+import { appendFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { root, setup } from './setup.mjs';
 
 const OWN_OPTIONS = ['--long', '--all', '--verbose', '--times'];
@@ -49,7 +51,7 @@ async function runVitest(project) {
   const output = isVerbose
     ? { reporters: ['verbose'], silent: false }
     : { reporters: [isLong ? ['default', { summary: false }] : 'dot'] };
-  if (isFull) output.reporters.push({ onTestCaseResult: printErrors });
+  output.reporters.push({ onTestCaseResult: keepErrors });
   const vitest = await createVitest('test', { root, project, ...output, ...options });
   try {
     if ((await vitest.globTestSpecifications(filter)).length === 0) return [];
@@ -61,9 +63,17 @@ async function runVitest(project) {
   }
 }
 
-/** Vitest prints errors only at the end, which can be more than an hour away. */
-function printErrors(test) {
-  for (const { message } of test.result().errors ?? []) console.log(`FAIL ${test.fullName}\n${message}`);
+/**
+ * Vitest prints errors only at the end, which at full size can be more than an hour away. A rare failure may never be
+ * repeated, so its message is also saved. For a model test, that has the seed and the shortened sequence.
+ */
+function keepErrors(test) {
+  for (const { message, stack } of test.result().errors ?? []) {
+    const heading = `FAIL ${test.module.relativeModuleId} > ${test.fullName}`;
+    if (isFull) console.log(`${heading}\n${message}`);
+    const details = stack?.includes(message) ? stack : message;
+    appendFileSync(join(root, 'failures.log'), `${new Date().toISOString()} ${heading}\n${details}\n\n`);
+  }
 }
 
 /** Adds the results to the total, and prints why tests were skipped. */

@@ -1,7 +1,7 @@
 /** `npm test` counts all tests, and counts a failure for anything that keeps a test from running. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { cpSync, symlinkSync } from 'node:fs';
+import { cpSync, existsSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'vitest';
 import { checkout, inTree } from './temporary-tree.js';
@@ -36,7 +36,9 @@ function run(tests: Record<string, string>, args: string[] = [], directory = DIR
         env: { ...process.env, TEST_SIZE: undefined, TEST_CLOSE_TIMEOUT_MS: '2000' },
       },
     );
-    return { status, total: stdout.trimEnd().split('\n').at(-1), output: stdout + stderr };
+    const log = join(cwd, 'failures.log');
+    const saved = existsSync(log) ? readFileSync(log, 'utf8') : undefined;
+    return { status, total: stdout.trimEnd().split('\n').at(-1), output: stdout + stderr, saved };
   });
 }
 
@@ -82,6 +84,15 @@ test('each kind of failure is counted once, and printed with its cause', () => {
   const { status, total, output } = run(Object.fromEntries(faults.map(([code], i) => [i, code])));
   assert.deepEqual([status, total], [1, `4 passed, ${faults.length} failed, 1 skipped`], output);
   for (const [, says] of faults) assert.match(output, says);
+});
+
+test('a failing property leaves its seed and its shortened input in a file', () => {
+  const { saved } = run({
+    a: `import fc from 'fast-check';
+      test('lists', () => fc.assert(fc.property(fc.array(fc.nat()), (list) => list.length < 2), { seed: 7 }));`,
+  });
+  assert.match(saved ?? '', /FAIL src\/a\.test\.ts > lists\n.*\n\{ seed: 7,.*\nCounterexample: \[\[0,0\]\]/);
+  assert.equal(run({ a: passes }).saved, undefined);
 });
 
 test('a run fails if a process crashes, or if no test matches', () => {
