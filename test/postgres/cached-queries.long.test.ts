@@ -540,12 +540,20 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
   );
 
   scenario(
-    'reads the rows of a notification, and of a write that has failed',
+    'reads the rows of a notification, of a write that has failed, and of the previous holder of a lock',
     ['missesOwnWrites'],
     async (s) => {
       const client = await s.connect();
       await client.query('LISTEN changes');
+      const lockAfterWrite = (lock: string) => async (name: string) => {
+        await s.shop.sql(rename(name));
+        await inTurn(client, 'BEGIN', lock);
+      };
       for (const change of [
+        lockAfterWrite('SELECT pg_advisory_xact_lock(7)'),
+        lockAfterWrite('SELECT id FROM users WHERE id = 1 FOR UPDATE'),
+        lockAfterWrite('LOCK TABLE users IN EXCLUSIVE MODE'),
+        lockAfterWrite(`DO $$ BEGIN EXECUTE 'SELECT pg_advisory_xact_lock(7)'; END $$`),
         (name: string) =>
           Promise.all([once(client, 'notification'), s.shop.sql(`${rename(name)}; NOTIFY changes`)]),
         (name: string) => assert.rejects(client.query(`BEGIN; ${rename(name)}; COMMIT; SELECT 1 / 0`)),
@@ -555,6 +563,7 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
         await change(name);
         assert.equal(await s.name(s.pool, USER, 1), name);
         releaseReader();
+        await client.query('ROLLBACK');
       }
     },
   );
