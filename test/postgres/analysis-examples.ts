@@ -341,6 +341,7 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     [users(`born = E'to\\x64ay'`), 'users now()'],
     [users(`born = '2020-01-01'`), 'users'],
     [users(`email = 'today'`), 'users.email=today'],
+    [users(`born = ANY (ARRAY['2020-01-01', 'today']::date[])`), 'users now()'],
     [users('born = ANY ($1)'), 'users now()', [['yesterday']]],
     [users('born = $1'), 'users now()', [{ toJSON: () => 'today' }]],
     [users('born = $1'), 'users', [new Date(0)]],

@@ -61,6 +61,7 @@ test('generalize replaces compared literals with parameters of the same type', (
     ['a > 2147483648 LIMIT 5', 'a > $1::pg_catalog.int8 LIMIT $2::pg_catalog.int4', ['2147483648', '5']],
     ['a = 1.0', 'a = $1::pg_catalog.numeric', ['1.0']],
     [`a in ($2, 'b', $1) OR c = $2`, 'a IN ($1, $2, $3, $4) OR c = $1', ['y', 'b', 'x', 'x']],
+    [`a && array['*','u7', $2]::text[]`, 'a && ARRAY[$1, $2, $3]::text[]', ['*', 'u7', 'y']],
     ['a -/**/- b', 'a - - b', []],
   ];
   for (const [text, expected, parameters] of examples) {
@@ -84,7 +85,8 @@ test('generalize keeps what it cannot replace exactly', () => {
     `date '1'`,
     `'open`,
   ];
-  for (const text of [...values.map((value) => `a = ${value}`), 'ORDER BY 1', 'a::char(3)', 'a IN (1, b)'])
+  const others = ['ORDER BY 1', 'a::char(3)', 'a IN (1, b)', 'ARRAY[1, b]', 'ARRAY[]', 'a[1]'];
+  for (const text of [...values.map((value) => `a = ${value}`), ...others])
     assert.equal(generalize(text).text, text);
 });
 

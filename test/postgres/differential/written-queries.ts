@@ -6,6 +6,7 @@ export const WRITTEN = {
     'SELECT * FROM users WHERE email = $email',
     'SELECT * FROM users WHERE id IN ($user, $user, $user)',
     'SELECT * FROM users WHERE id = ANY (ARRAY[$user, $user]::int[])',
+    'SELECT * FROM users WHERE id = ANY (ARRAY[3, $user])',
     'SELECT * FROM users WHERE id = $user OR email = $email',
     'SELECT * FROM users WHERE id = 3 /* A literal. */',
     'SELECT count(*), max(score) FROM users WHERE team_id = $team',
