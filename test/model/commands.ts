@@ -134,17 +134,23 @@ const abandonManyTickets = awaitedCommand('another application abandons many tic
   world.crowded.add('tickets');
   const start = world.tick();
   await Promise.all(Array.from({ length: 2_500 }, (_, i) => other.getOrTicket(`${i}`, { wait: 0 })));
-  const step = model.either(model.unchanged, model.dropsErrors);
-  recordForAll(world, 'a shared error may give way', start, world.tick(), step);
+  mayDropErrors(world, start);
 });
 
-/** The model's servers can remember about 8,000 changes of tags. */
+/** The model's servers can remember about 8,000 changes of tags. Beyond that, they drop the shared errors that have tags. */
 const deleteManyTags = awaitedCommand('another application deletes many tags', async (world) => {
   if (world.engine.isRedis) return;
   const other = await world.otherApplication();
   world.crowded.add('tag changes');
+  const start = world.tick();
   await Promise.allSettled(Array.from({ length: 20_000 }, (_, i) => other.deleteByTag(`${i}`)));
+  mayDropErrors(world, start);
 });
+
+function mayDropErrors(world: World, start: number): void {
+  const step = model.either(model.unchanged, model.dropsErrors);
+  recordForAll(world, 'a shared error may give way', start, world.tick(), step);
+}
 
 const invalidateTagsTogether = command(
   'invalidate tags in one tick',

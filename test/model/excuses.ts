@@ -16,6 +16,8 @@ export interface Query {
   readonly call: Call;
   readonly key: string;
   readonly tags: readonly string[];
+  /** True if the loader also sets tags that no command invalidates, which `tags` leaves out. */
+  readonly hasManyTags?: boolean;
   /** True if the cache has bypassed the server for some key since the call began. */
   readonly mayBypass: boolean;
   /** For a call with `forceFresh`, the tick at which its loader began. */
@@ -54,7 +56,7 @@ function wastedLoadsBefore(world: World, query: Query): number {
 export function whyRefused(world: World, query: Query): string | undefined {
   if (query.tags.length > 0 && world.engine.isRedis && world.tagChanges > 0)
     return 'Redis cannot tell a change of a tag just before a load from one just after its start';
-  if (query.tags.length > 0 && world.crowded.has('tag changes'))
+  if ((query.tags.length > 0 || query.hasManyTags) && world.crowded.has('tag changes'))
     return 'the node has forgotten which tags have changed';
   if (wasTagInvalidatedDuringMark(world, query))
     return 'the load lease of a forced call begins before the near caches have seen its mark';

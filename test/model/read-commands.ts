@@ -313,7 +313,7 @@ class Loads {
   }
 
   async #query(call: Call, context: LoadContext): Promise<unknown> {
-    const [world, { outcome, delayMs, tags }] = [this.#world, this.#loading];
+    const [world, { outcome, delayMs, tags, hasManyTags }] = [this.#world, this.#loading];
     const key = this.view.part + context.key;
     assert.ok(call.changes.includes(key), `the loader was asked for ${JSON.stringify(key)}`);
     const { id, value, real } = world.newValue(this.#storing);
@@ -321,7 +321,7 @@ class Loads {
     const mayBypass = this.view.cache.stats().around > this.#bypasses;
     const end = Number.POSITIVE_INFINITY;
     const forcedAt = this.#isForced ? world.tick() : 0;
-    const query = { call, key, tags: load.tags, mayBypass, forcedAt, end, endMs: end };
+    const query = { call, key, tags: load.tags, hasManyTags, mayBypass, forcedAt, end, endMs: end };
     const { rejectsIntegers } = this.view;
     world.loaderRuns.push({
       query,
@@ -345,7 +345,7 @@ class Loads {
     world.endsWhenSettled(query).endMs = performance.now();
     this.#recordEnd(query, load);
 
-    if (this.#loading.hasManyTags) context.tags = MANY_TAGS;
+    if (hasManyTags) context.tags = MANY_TAGS;
     if (tags.length > 0) context.tags = tags;
     if (outcome === 'too many tags') context.tags = TOO_MANY_TAGS;
     if (outcome === 'ttl 0') context.ttl = 0;
