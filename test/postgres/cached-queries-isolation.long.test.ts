@@ -51,18 +51,29 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
       const other = await Shop.create(t, postgres, `${SCHEMA}; UPDATE users SET name = 'other'`);
       // Two readers that start together do not find each other at once either. With a channel, the flag of the start would cover that time.
       using _ = vi.spyOn(CatalogKeeper.prototype, 'findsRivalAtStart').mockResolvedValue(false);
+      // Nothing is cached once they have found each other, so that must not happen before both have had a hit.
+      using hasRival = vi.spyOn(CatalogKeeper.prototype, 'hasRival').mockReturnValue(false);
+      using isContradicted = vi.spyOn(CatalogKeeper.prototype, 'isContradicted').mockReturnValue(false);
       const rival = s.shop.follow({ url: other.url(), channel: false });
       const pool = s.poolOf(rival, { connectionString: other.url('shop') });
       await rival.ready();
-      const haveProblems = () =>
-        [s.followed, rival].every((one) => /its own name/.test(`${one.stats().problem}`));
+      const readBoth = async () => {
+        const reads = [await s.run(s.pool, FIRST_USER), await s.run(pool, FIRST_USER)];
+        assert.deepEqual(
+          reads.map(({ rows }) => rows[0].name),
+          ['Ada', 'other'],
+        );
+        return reads;
+      };
+      await eventually(async () => (await readBoth()).every(({ isHit }) => isHit), 'both have a hit', {
+        intervalMs: 1,
+      });
+      hasRival.mockRestore();
+      isContradicted.mockRestore();
       await eventually(
         async () => {
-          assert.deepEqual(
-            [await s.name(s.pool, FIRST_USER), await s.name(pool, FIRST_USER)],
-            ['Ada', 'other'],
-          );
-          return haveProblems();
+          await readBoth();
+          return [s.followed, rival].every((one) => /its own name/.test(`${one.stats().problem}`));
         },
         'both report the other one',
         { intervalMs: 1 },
