@@ -65,7 +65,8 @@ const SHADOWS = `
     FROM pg_roles r JOIN pg_namespace n ON n.nspname = r.rolname JOIN namesakes c ON c.relnamespace = n.oid
     WHERE c.is_ambiguous AND has_schema_privilege(r.oid, n.oid, 'USAGE')
   UNION ALL SELECT concat_ws(' ', 'function', oid, version), pronamespace FROM functions
-    WHERE proname IN (SELECT proname FROM pg_proc WHERE oid < 16384) OR proname IN (SELECT typname FROM pg_type WHERE oid < 16384)
+    WHERE EXISTS (SELECT FROM pg_proc WHERE proname = functions.proname AND oid < 16384)
+      OR EXISTS (SELECT FROM pg_type WHERE typname = proname AND oid < 16384)
   UNION ALL SELECT concat_ws(' ', 'operator', oid, xmin), oprnamespace FROM pg_operator WHERE oid >= 16384
   UNION ALL SELECT concat_ws(' ', 'cast', oid, xmin), NULL FROM pg_cast WHERE oid >= 16384
   UNION ALL SELECT concat_ws(' ', 'collation', oid, xmin), collnamespace FROM pg_collation WHERE oid >= 16384
