@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { afterAll, beforeAll, describe, type TestContext, test, vi } from 'vitest';
+import { certificate, privateKey } from '#src/engines/connection/certificate.testkit.js';
 import { freePort } from '../harness/ports.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { startNuthatch, type TestServer } from '../harness/servers.js';
@@ -244,6 +245,7 @@ describe('nuthatch/register', { ...skipFor(missingPostgres), concurrent: true },
     [{ NUTHATCH_URL: ' ' }, /NUTHATCH_URL is not set/],
     [{ NUTHATCH_URL: 'http://secret@127.0.0.1' }, /redis:/],
     [{ NUTHATCH_POSTGRES_URL: 'mysql://a:secret@127.0.0.1/b' }, /NUTHATCH_POSTGRES_URL must look like/],
+    [{ NUTHATCH_TLS_KEY: '-----BEGIN secret' }, /NUTHATCH_TLS_KEY cannot be read \(ENOENT\)/],
     [{ NUTHATCH_OPTIONS: '{prefix: secret}' }, /must be JSON/],
     [{ NUTHATCH_OPTIONS: '{"maxlag":"1s"}' }, /Did you mean maxLag/],
     [{ NUTHATCH_OPTIONS: '{"maxLag":"soon"}' }, /maxLag must be/],
@@ -256,6 +258,28 @@ describe('nuthatch/register', { ...skipFor(missingPostgres), concurrent: true },
       assert.match(stderr, reason);
       assert.doesNotMatch(stderr, /secret/);
     });
+
+  test('reads the files for TLS, and names the variable that is missing', async (t) => {
+    const [cert, key] = [save(certificate, 'crt'), save(privateKey, 'key')];
+    const flags = ['--tls-cert', cert, '--tls-key', key, '--tls-ca', cert, '--tls-clients', 'required'];
+    const [{ run, expect }, secure] = await Promise.all([open(t), startNuthatch(flags)]);
+    t.onTestFinished(() => secure.stop());
+    const variables = {
+      NUTHATCH_URL: `rediss://127.0.0.1:${secure.port}`,
+      NUTHATCH_OPTIONS: '{"maxLag":"1m","connection":{"tls":{"servername":"cache.test"}}}',
+      NUTHATCH_TLS_CERT: cert,
+      NUTHATCH_TLS_KEY: key,
+    };
+    const untilLogged = `${PRELUDE} const client = new (require('pg').Client)({ connectionString });
+      client.connect();
+      console.error = (_, line) => { if (/certificate/.test(line)) { print(line); process.exit(); } };`;
+    const refused = await run([...IMPORT, save(untilLogged)], variables);
+    assert.match(String(refused.result), /was rejected .* Check NUTHATCH_TLS_CA /);
+    await expect(run([...IMPORT, save(VISIT_BOTH)], { ...variables, NUTHATCH_TLS_CA: cert }), [
+      CACHED,
+      CACHED,
+    ]);
+  });
 
   test('lets a script finish while the cache and the reader cannot be reached', async (t) => {
     const [{ shop, run, expect }, silent] = await Promise.all([open(t), TcpProxy.start(node.port)]);

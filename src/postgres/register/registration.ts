@@ -19,7 +19,13 @@ import { EarlyQueries } from './early-queries.js';
 import { type Decision, FollowedAddresses } from './followed-addresses.js';
 import { type Login, loginAt, loginOf } from './logins.js';
 import type { PgListener } from './pg-watch.js';
-import { optionsIn, type RegisterOptions, readerUrlIn, type Variables } from './variables.js';
+import {
+  optionsIn,
+  type RegisterOptions,
+  readerUrlIn,
+  type Variables,
+  withVariableNames,
+} from './variables.js';
 
 /** The first connection to an address waits this long at most for its decision, so that even its first write is announced. */
 const MAX_WAIT_MS = 3_000;
@@ -187,7 +193,8 @@ function keepCrashing(client: Client): void {
 /** The cache also logs its process warnings, which Node.js prints by itself unless it was told not to. */
 function logFromCache(line: string): void {
   const printsWarnings = !('noProcessWarnings' in process) && process.env['NODE_NO_WARNINGS'] !== '1';
-  if (!printsWarnings || !/ \(NUTHATCH_\w+\)/.test(line)) log(line.replace(/^\[nuthatch\] /, ''));
+  if (!printsWarnings || !/ \(NUTHATCH_\w+\)/.test(line))
+    log(withVariableNames(line.replace(/^\[nuthatch\] /, '')));
 }
 
 /** Standard output may be the result of a script. Unlike a write to the stream, the console ignores a closed pipe. */

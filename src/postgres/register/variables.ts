@@ -1,4 +1,5 @@
 /** Reads the environment variables of `nuthatch/register`. */
+import { readFileSync } from 'node:fs';
 import { checkOptions, type OptionRule } from '../../adapters/index.js';
 import { type CacheOptions, ClientOptionsError } from '../../client/index.js';
 import type { FollowOptions } from '../follow-postgres.js';
@@ -17,7 +18,7 @@ export interface RegisterOptions {
 /** Each option is checked by the function that receives it. */
 const anything: OptionRule = ['anything', () => true];
 const NAMES = {
-  cache: ['prefix', 'ttl', 'near'],
+  cache: ['prefix', 'ttl', 'near', 'connection'],
   follow: ['name', 'maxLag', 'replicas', 'verify', 'channel'],
   track: ['functions', 'functionsWithoutSettings'],
 } as const;
@@ -37,7 +38,7 @@ export function optionsIn(variables: Variables): RegisterOptions {
   const track = { ...pick(NAMES.track), cache: true };
   Declarations.of(track);
   return {
-    cache: { url, ttl: '1h', ...pick(NAMES.cache) },
+    cache: withTlsFiles({ url, ttl: '1h', ...pick(NAMES.cache) }, variables),
     follow: { url: readerUrlIn(variables), ...pick(NAMES.follow) },
     track,
   };
@@ -45,6 +46,37 @@ export function optionsIn(variables: Variables): RegisterOptions {
 
 export function readerUrlIn(variables: Variables): string | undefined {
   return textOf(variables, 'NUTHATCH_POSTGRES_URL');
+}
+
+/** Replaces the names of options in a message of the cache with the variables that set them. */
+export function withVariableNames(message: string): string {
+  return message.replace(/\btls\.(ca|cert|key)\b/g, (_, name: string) => tlsVariable(name));
+}
+
+/** The commands of `nuthatch` read the same variables. */
+function tlsVariable(option: string): string {
+  return `NUTHATCH_TLS_${option.toUpperCase()}`;
+}
+
+function withTlsFiles(options: CacheOptions, variables: Variables): CacheOptions {
+  const files = ['ca', 'cert', 'key'].flatMap((option) => {
+    const name = tlsVariable(option);
+    const path = textOf(variables, name);
+    return path === undefined ? [] : [[option, fileText(name, path)]];
+  });
+  if (files.length === 0) return options;
+  const tls = { ...Object(options.connection?.tls), ...Object.fromEntries(files) };
+  return { ...options, connection: { ...options.connection, tls } };
+}
+
+/** The path is left out of the message, because it may be the private key itself. */
+function fileText(name: string, path: string): string {
+  try {
+    return readFileSync(path, 'utf8');
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    throw new ClientOptionsError([`${name} cannot be read (${code}). Set it to the path of a PEM file.`]);
+  }
 }
 
 /** `docker run --env-file` leaves the quotes around a value in place. */
