@@ -192,11 +192,13 @@ describe('the doctor', () => {
     }
   });
 
-  it('names the nodes that have not been upgraded, although all report the same version', () => {
+  const newerFields = ['acl_list_allowed', 'refused_writes_out_of_memory', 'scan_allowed'];
+  it.each(newerFields)('names the nodes that lack %s, although all report the same version', (field) => {
     const withEarlier = (count: number): string[] => {
       const reports = viewOf(topology, nodes).nodes.map((report, i) => {
-        const infoFields = new Map([['nuthatch_version', '0.1.0']]);
-        return { ...report, infoFields: i < count ? infoFields : infoFields.set('acl_list_allowed', '1') };
+        const infoFields = new Map(['nuthatch_version', ...newerFields].map((name) => [name, '0']));
+        if (i < count) infoFields.delete(field);
+        return { ...report, infoFields };
       });
       const view = { topology, nodes: reports };
       return examine(view, summarize(view)).map(({ what }) => what);

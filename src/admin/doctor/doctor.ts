@@ -407,12 +407,12 @@ function examineVersions(findings: Findings, topology: Topology, reports: readon
 
 /**
  * Orders the builds, all of which report the same version. Builds up to c261b748 lack one field of INFO, c5907260 lacks
- * a feature, and cf564d47 lacks another field.
+ * a feature, and cf564d47 and 9f074c66 each lack another field.
  */
 function buildOf({ infoFields, status }: NodeReport): number {
   const lacks = (field: string): boolean =>
     infoFields?.has('nuthatch_version') === true && !infoFields.has(field);
   if (lacks('acl_list_allowed')) return 0;
   if (!status?.features.includes('recovery')) return 1;
-  return lacks('refused_writes_out_of_memory') ? 2 : 3;
+  return 4 - ['refused_writes_out_of_memory', 'scan_allowed'].filter(lacks).length;
 }
