@@ -3,7 +3,7 @@
 import { findingsOf, processName } from '../../admin/text/follower-findings.js';
 import { escaped } from '../../admin/text/safe-text.js';
 import { readableShare } from '../../base/index.js';
-import type { NamedCount, ProcessSummary } from '../../postgres/summary/summary.pure.js';
+import { type NamedCount, type ProcessSummary, RENEW_MS } from '../../postgres/summary/summary.pure.js';
 import { type FollowerStatus, type Saving, savingOf } from '../../postgres/summary/totals.pure.js';
 import { wrapped } from '../terminal/text-style.js';
 import { NO_FOLLOWER, type Search } from './status-search.js';
@@ -18,6 +18,8 @@ import {
 } from './status-words.js';
 
 const MAX_STATEMENTS = 10;
+/** A process whose summary is this old has probably stopped or frozen, so its state is unknown. */
+const SILENT_MS = RENEW_MS + 5_000;
 const MAX_NAMES = 8;
 const UNLISTED = 'Processes of earlier releases leave no summary, and are not counted.';
 
@@ -113,11 +115,11 @@ function processTable(processes: readonly ProcessSummary[], nowMs: number): stri
   if (processes.length === 0) return [];
   const rows = processes.map((process) => {
     const saving = savingOf([process.recent]);
+    const isSilent = nowMs - process.atMs > SILENT_MS;
+    const state = isSilent ? ['silent', '', ''] : [process.role, timeText(process.lagMs), process.channel];
     return [
       escaped(processName(process)),
-      process.role,
-      timeText(process.lagMs),
-      process.channel,
+      ...state,
       numberText(saving.statements),
       shareText(saving.served, saving),
       numberText(saving.netSaved),

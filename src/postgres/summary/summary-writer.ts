@@ -13,6 +13,7 @@ import {
   MAX_PROCESSES,
   type ProcessSummary,
   parseProcesses,
+  RENEW_MS,
   type SummaryKeys,
 } from './summary.pure.js';
 import { readSummaries } from './summary-reader.js';
@@ -21,8 +22,7 @@ import { isLosing, savingOf } from './totals.pure.js';
 /** A script that ends sooner leaves nothing. */
 const FIRST_ROUND_MS = 1_000;
 const ROUND_MS = 2_000;
-/** A summary is written this often even if nothing has happened. It outlasts one failure. */
-const RENEW_MS = 15_000;
+/** A summary outlasts one failure to renew it. */
 const SUMMARY_TTL_MS = 35_000;
 /** The list of statements is written at least this often. */
 const RENEW_LIST_MS = 60_000;

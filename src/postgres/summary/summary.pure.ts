@@ -15,6 +15,9 @@ export const MAX_TEXT_LENGTH = 4_000;
 /** The limit of every other list. */
 export const MAX_ITEMS = 32;
 
+/** A process that runs writes its summary this often, even if nothing has happened. */
+export const RENEW_MS = 15_000;
+
 const PROCESS_ID = /^[\w-]{1,64}$/;
 
 /** What has become of the reads of caching pools, as in `CachedQueryStats`. */
