@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { afterAll, beforeAll, describe, type TestContext, test, vi } from 'vitest';
+import { startTestCluster } from '#layers/testing';
 import { certificate, privateKey } from '#src/engines/connection/certificate.testkit.js';
 import { freePort } from '../harness/ports.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
@@ -279,6 +280,34 @@ describe('nuthatch/register', { ...skipFor(missingPostgres), concurrent: true },
       CACHED,
       CACHED,
     ]);
+  });
+
+  test('starts on a cluster whose first node is down, and so does the status', async (t) => {
+    const cluster = await startTestCluster({ shards: 1, replicas: 1, witnesses: 1 });
+    t.onTestFinished(() => cluster.stop());
+    const { run, expect } = await open(t);
+    const primary = cluster.primaryOf('key');
+    const down = cluster.nodes.find((one) => one !== primary && !one.isWitness) ?? assert.fail();
+    await down.kill();
+    const NUTHATCH_URL = `redis://${down.address}, redis://${primary.address}`;
+    const args = [join(checkout, 'bin/nuthatch.mjs'), 'postgres', 'status', '--json'];
+    await expect(run([...IMPORT, save(VISIT_BOTH)], { NUTHATCH_URL }), [CACHED, CACHED], /^/);
+    const { result } = await run(args, { NUTHATCH_URL });
+    assert.equal(Object(result).followers.length, 1);
+  });
+
+  test('logs the end of a problem as well as its beginning', async (t) => {
+    const [{ run, expect }, port] = await Promise.all([open(t), freePort()]);
+    const program = `${PRELUDE} const net = require('net'), { error } = console;
+      new (require('pg').Client)({ connectionString }).connect();
+      const proxy = net.createServer((socket) => socket.pipe(net.connect(${node.port}, '127.0.0.1')).pipe(socket));
+      console.error = (format, line) => {
+        error(format, line);
+        if (/unreachable/.test(line) && !proxy.listening) proxy.listen(${port}, '127.0.0.1');
+        if (/reachable again/.test(line)) process.exit();
+      };`;
+    const running = run([...IMPORT, save(program)], { NUTHATCH_URL: `redis://127.0.0.1:${port}` });
+    await expect(running, '', /is unreachable.*is reachable again/s);
   });
 
   test('lets a script finish while the cache and the reader cannot be reached', async (t) => {

@@ -2,6 +2,7 @@
 import { shownValue } from '../../admin/text/safe-text.js';
 import { addressText, splitAddress } from '../../base/index.js';
 import type { CacheConnection } from '../../client/index.js';
+import { splitUrls } from '../../engines/index.js';
 import { FlagReader } from '../settings/flag-reader.js';
 import { duration, integer } from '../settings/option-kinds.js';
 import { type Variables, variableText, withoutQuotes } from '../settings/variables.js';
@@ -75,7 +76,7 @@ function urlsOf(
   if ((url ?? host ?? port) === undefined && ofApplication !== '') {
     if (db !== undefined)
       reader.problems.push('--db cannot be combined with NUTHATCH_URL. Put the number in the URL.');
-    return [ofApplication];
+    return splitUrls(ofApplication);
   }
   if (url === undefined) {
     const address = reader.address();

@@ -3,7 +3,12 @@ import { inspect } from 'node:util';
 import { test } from 'vitest';
 import { ClientOptionsError } from '../errors/errors.js';
 import type { ServerAddress } from './connection-options.js';
-import { parseRedisUrl } from './redis-url.js';
+import { parseRedisUrl, splitUrls } from './redis-url.js';
+
+test('splits a list of URLs, but not a password or a list of Sentinels', () => {
+  const urls = ['redis://:a,b@one', 'redis+sentinel://two,three/group', 'rediss://four'];
+  for (const separator of [',', ', ', ' ', '\r\n']) assert.deepEqual(splitUrls(urls.join(separator)), urls);
+});
 
 test('parses the address, credentials, database and TLS setting of a URL', () => {
   const expected: Record<string, ServerAddress> = {

@@ -99,6 +99,11 @@ export function readServerUrl(text: string, { hasPassword = false } = {}): Serve
   return address;
 }
 
+/** Splits the value of NUTHATCH_URL. A comma counts only before a scheme, because a Sentinel URL or a password can contain one. */
+export function splitUrls(text: string): string[] {
+  return text.split(/(?<![\s,])[\s,]+(?=[a-z+]+:\/\/)/i);
+}
+
 export function unquoted(text: string): string {
   const trimmed = text.trim();
   return /^(["'])(.*)\1$/s.exec(trimmed)?.[2].trim() ?? trimmed;
@@ -134,7 +139,7 @@ function hostParts(rest: string): Parts {
     );
   if (hosts.includes(','))
     throw invalidUrl(
-      'The URL lists several servers. Pass a separate URL for each, as in { nodes: [URL, URL] }.',
+      'The URL lists several servers. Pass a separate URL for each, as in { nodes: [URL, URL] } or NUTHATCH_URL=URL,URL.',
     );
   if (hosts === '' || /^:\d*$/.test(hosts)) throw invalidUrl(`The URL has no host. ${FORM} ${ENCODE}`);
   if (isIP(hosts) === 6)

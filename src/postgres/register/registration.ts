@@ -34,11 +34,14 @@ const HIT_CHECK_MS = 500;
 const MAX_LINES = 20;
 const DEFAULT_PORT = 5432;
 
+/** These messages say that a problem has ended. Without them, the last line of a healthy process would be a warning. */
+const RECOVERY = / again\.|have been acknowledged\./;
+
 const debug = debuglog('nuthatch');
 const logger = {
   error: logFromCache,
   warn: logFromCache,
-  info: (message: string): void => debug('%s', message),
+  info: (line: string): void => (RECOVERY.test(line) ? logFromCache(line) : debug('%s', line)),
 };
 
 interface Started {

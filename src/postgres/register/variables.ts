@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { checkOptions, type OptionRule } from '../../adapters/index.js';
 import { type CacheOptions, ClientOptionsError } from '../../client/index.js';
+import { splitUrls } from '../../engines/index.js';
 import type { FollowOptions } from '../follow-postgres.js';
 import { Declarations, type TrackOptions } from '../pools/track-options.js';
 
@@ -37,8 +38,10 @@ export function optionsIn(variables: Variables): RegisterOptions {
     Object.fromEntries(Object.entries(given as object).filter(([name]) => chosen.includes(name)));
   const track = { ...pick(NAMES.track), cache: true };
   Declarations.of(track);
+  const nodes = splitUrls(url);
+  const servers = nodes.length > 1 ? { nodes } : { url };
   return {
-    cache: withTlsFiles({ url, ttl: '1h', ...pick(NAMES.cache) }, variables),
+    cache: withTlsFiles({ ...servers, ttl: '1h', ...pick(NAMES.cache) }, variables),
     follow: { url: readerUrlIn(variables), ...pick(NAMES.follow) },
     track,
   };
