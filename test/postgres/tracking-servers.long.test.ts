@@ -3,7 +3,8 @@ import assert from 'node:assert/strict';
 import { chmodSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type pg from 'pg';
+import { setTimeout as sleep } from 'node:timers/promises';
+import pg from 'pg';
 import Cursor from 'pg-cursor';
 import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest';
 import { setTrackerWait } from '#src/postgres/pools/mutants.testkit.js';
@@ -126,7 +127,7 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
     skipFor(missing(PGBOUNCER, 'pgbouncer')),
     async (t) => {
       const tracked = await openTrackedShop(t, postgres);
-      const port = await startPgBouncer(t, postgres);
+      const { port } = await startPgBouncer(t, postgres);
       const pool = tracked.trackedPool({ connectionString: tracked.shop.url('shop', port), max: 4 });
       /** Two open transactions occupy both of the pooler's connections. */
       const settings = async (): Promise<unknown[]> => {
@@ -150,7 +151,7 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
       await shop.sql(`GRANT SELECT ON users TO cache; ALTER TABLE users ENABLE ROW LEVEL SECURITY;
         CREATE POLICY hides ON users USING (id <> 1)`);
       await followed.caughtUp();
-      const poolOf = (port: number, max: number): pg.Pool =>
+      const poolOf = ({ port }: { port: number }, max: number): pg.Pool =>
         trackedPool({ connectionString: shop.url('shop', port), max }, { cache: true });
       const pool = poolOf(await startPgBouncer(t, postgres), 4);
       const names = cachedNames(followed, pool);
@@ -176,6 +177,39 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
       assert.equal(await named.hit(team, 1), 'red');
       await single.query({ name: 'rename', text: RENAME_TEAM });
       assert.deepEqual([await named.read(team, 1), await named.hit(team, 1)], ['new', 'new']);
+    },
+  );
+
+  test(
+    'notices that PgBouncer has moved its connections to a new primary, although the previous one is still followed',
+    skipFor(missing(PGBOUNCER, 'pgbouncer')),
+    async (t) => {
+      const { shop, followed, trackedPool, name } = await openTrackedShop(t, postgres);
+      const next = await postgres.startStandby('next');
+      t.onTestFinished(() => next.stop());
+      const pooler = await startPgBouncer(t, postgres);
+      const config = { connectionString: shop.url('shop', pooler.port), max: 1, idleTimeoutMillis: 0 };
+      const [names, forLoaders] = [
+        cachedNames(followed, trackedPool(config, { cache: true })),
+        trackedPool(config),
+      ];
+      let keys = 0;
+      const isKept = async (): Promise<boolean> => {
+        const key = `key${keys++}`;
+        await followed.getOrLoad(key, () => name(USER, 1, forLoaders));
+        return !followed.stats().impreciseQueries.some(({ reason }) => /does not lead to/.test(reason));
+      };
+      assert.deepEqual([await names.hit(USER, 1), await isKept()], ['Ada', true]);
+
+      await next.sql('SELECT pg_promote()');
+      await pooler.leadTo(next);
+      await forLoaders.query(`UPDATE users SET name = 'Grace'`);
+      // An answer about the session counts for less than the default of maxLag.
+      await sleep(5_000);
+      assert.deepEqual([await names.read(USER, 1), await isKept()], ['Grace', false]);
+      const isReported = (): boolean => /does not lead to/.test(followed.stats().problem ?? '');
+      await eventually(async () => (await names.read(USER, 1)) === 'Grace' && isReported(), 'it is reported');
+      await eventually(() => !isReported(), 'the report ends with the queries');
     },
   );
 
@@ -209,16 +243,16 @@ async function assertFollows({ read, name, change, followed }: TrackedShop, pool
   await change(`UPDATE other.users SET name = 'new'`, { other: 'new' });
 }
 
-/** Returns the port of a pooler that alternates between its connections. It runs as the same user as the database. */
-async function startPgBouncer(t: TestContext, postgres: TestPostgres, connections = 2): Promise<number> {
+/** Starts a pooler that alternates between its connections. It runs as the same user as the database. */
+async function startPgBouncer(t: TestContext, postgres: TestPostgres, connections = 2) {
   const directory = mkdtempSync(join(tmpdir(), 'nuthatch-pgbouncer-'));
   t.onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
   chmodSync(directory, 0o755);
   const path = join(directory, 'pgbouncer.ini');
-  const command = (port: number): string[] => {
+  const command = (port: number, target = postgres): string[] => {
     const lines = [
       '[databases]',
-      `* = host=127.0.0.1 port=${postgres.server.port} user=shop`,
+      `* = host=127.0.0.1 port=${target.server.port} user=shop`,
       '[pgbouncer]',
       'listen_addr = 127.0.0.1',
       `listen_port = ${port}`,
@@ -227,11 +261,22 @@ async function startPgBouncer(t: TestContext, postgres: TestPostgres, connection
       'pool_mode = transaction',
       `default_pool_size = ${connections}`,
       'server_round_robin = 1',
+      'admin_users = shop',
     ];
     writeFileSync(path, `${lines.join('\n')}\n`);
     return [PGBOUNCER, path];
   };
   const server = await start('pgbouncer', command, { uid: statSync(postgres.dataDirectory).uid });
   t.onTestFinished(() => server.stop());
-  return server.port;
+  return {
+    port: server.port,
+    /** The connections of its clients stay open. */
+    async leadTo(target: TestPostgres): Promise<void> {
+      command(server.port, target);
+      const admin = new pg.Client(`postgres://shop@127.0.0.1:${server.port}/pgbouncer`);
+      await admin.connect();
+      for (const text of ['PAUSE', 'RELOAD', 'RESUME']) await admin.query(text);
+      await admin.end();
+    },
+  };
 }

@@ -9,6 +9,7 @@
  *
  * A question is sent in order with the application's statements, so its answer describes the session of the next one.
  */
+import type { Client } from 'pg';
 import { assert } from '../../base/index.js';
 import { hostTime } from '../../engines/index.js';
 import type { TextDescription } from '../analysis/query-text.pure.js';
@@ -19,12 +20,16 @@ import type { SessionQuestion } from '../pools/sent-query.js';
 import { type SessionFacts, SessionQuery } from '../pools/session-facts.js';
 import { type PoolSettings, setsOnlyLocally, settingsSetBy } from '../pools/session-settings.pure.js';
 import type { OwnQueries } from './own-queries.js';
+import { internalsOf } from './pg-internals.js';
 
 /** Reloading the server's configuration changes a session without any statement, so an answer is not used for longer than this. */
 const MAX_AGE_MS = 30_000;
+/** A pooler can also move a connection to another server at any time. This is less than the default of `maxLag`. */
+const MAX_AGE_BEHIND_POOLER_MS = 4_000;
 const RESETS_ALL = /^\s*(?:reset|discard)\s+all\b/i;
 
 export class ConnectionSession {
+  readonly #client: Client;
   readonly #queries: OwnQueries;
   readonly #settings: PoolSettings;
   #state: 'unknown' | 'asking' | 'known' | 'partly known' = 'unknown';
@@ -38,14 +43,15 @@ export class ConnectionSession {
   /** Once this is true, each question lists the temporary objects. */
   #hasTemporarySchema = false;
 
-  constructor(queries: OwnQueries, settings: PoolSettings) {
+  constructor(client: Client, queries: OwnQueries, settings: PoolSettings) {
+    this.#client = client;
     this.#queries = queries;
     this.#settings = settings;
   }
 
   /** The complete facts, if they still hold. */
   get known(): SessionFacts | undefined {
-    if (this.#state !== 'known' || hostTime.now() - this.#askedMs >= MAX_AGE_MS) return undefined;
+    if (this.#state !== 'known' || this.#isOld()) return undefined;
     const facts = this.#question?.answer;
     assert(facts !== undefined, 'a known session has an answer');
     return facts.settingsVersion === this.#settings.version ? facts : undefined;
@@ -111,8 +117,14 @@ export class ConnectionSession {
 
   /** A statement that only sets the tenant needs no settings itself. Any function can change one, so the reads that use them always ask. */
   #isEnoughForLoader(setsSettings: boolean): boolean {
-    if (this.#state === 'unknown') return false;
+    if (this.#state === 'unknown' || this.#isOld()) return false;
     return setsSettings || (this.#state !== 'partly known' && !this.#settings.areRead);
+  }
+
+  /** A pooler reveals itself at the login, where it has to invent the ID of the server's process. */
+  #isOld(): boolean {
+    const isDirect = this.latest?.processId === internalsOf(this.#client).processID;
+    return hostTime.now() - this.#askedMs >= (isDirect ? MAX_AGE_MS : MAX_AGE_BEHIND_POOLER_MS);
   }
 
   #ask(isInTransaction: boolean): SessionQuestion {

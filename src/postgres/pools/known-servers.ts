@@ -3,6 +3,7 @@
  * of the same names, and the reader does not wait for a standby that it does not know. Addresses cannot tell, because of proxies.
  */
 import type { FollowerServices } from '../coordination/follower-services.js';
+import { OTHER_SERVER } from './reasons.pure.js';
 import type { QuerySource, SpareConnection } from './sent-query.js';
 
 const RETRY_MS = 5_000;
@@ -13,6 +14,8 @@ export class KnownServers {
   readonly #services: () => FollowerServices;
   readonly #checks = new Map<string, { readonly result: Promise<boolean>; readonly untilMs: number }>();
   readonly #followed = new Map<string, 'primary' | 'replica'>();
+  /** It runs while connections keep leading to a server that is not followed. */
+  #refusal: { readonly sinceMs: number; readonly timer: { cancel(): void } } | undefined;
 
   constructor(services: () => FollowerServices) {
     this.#services = services;
@@ -59,7 +62,23 @@ export class KnownServers {
       this.#followed.set(server, replica === undefined ? 'primary' : 'replica');
       return true;
     }
+    this.#reportRefusal();
     return false;
+  }
+
+  /** A single refusal is normal during a switch of the primary. */
+  #reportRefusal(): void {
+    const { problems, time, now } = this.#services();
+    const onEnd = (): void => {
+      this.#refusal = undefined;
+      problems.setBrokenPromise(OTHER_SERVER, false);
+    };
+    this.#refusal?.timer.cancel();
+    this.#refusal = {
+      sinceMs: this.#refusal?.sinceMs ?? now(),
+      timer: time.later(onEnd, 2 * RETRY_MS, false),
+    };
+    if (now() - this.#refusal.sinceMs >= RETRY_MS) problems.setBrokenPromise(OTHER_SERVER, true);
   }
 
   #forget(): void {

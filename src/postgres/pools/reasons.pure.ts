@@ -13,7 +13,7 @@ export const UNKNOWN_WAIT =
 export const BORROWED =
   "The loader may have received this query of another caller through a shared batcher, queue or limiter. Avoid those inside loaders, and use Prisma's findFirst instead of findUnique.";
 export const OTHER_SERVER =
-  'The pool does not lead to the database that followPostgres follows. If it leads to a standby, list that in the replicas option. During a switch of the primary, this passes by itself.';
+  'The pool does not lead to the database that followPostgres follows. If it leads to a standby, list that in the replicas option. After a switch of the primary, the URL of the follower must lead to the new one too.';
 export const OLD_READER =
   'The process that reads the log runs a version of Nuthatch without track. This ends when all processes have been upgraded.';
 export const TEMPORARY_TABLE =

@@ -8,6 +8,8 @@ import type { PoolSettings } from './session-settings.pure.js';
 export interface SessionFacts {
   /** What the connection has answered. It is equal for connections whose facts are. */
   readonly answer: string;
+  /** The ID of the server's process, which is not part of `answer`. */
+  readonly processId: number;
   /** The result of SERVER_IDENTITY in server-queries.ts. */
   readonly server: string;
   readonly role: string;
@@ -91,22 +93,24 @@ export class SessionQuery {
     this.#tunable = [...settings.tunable];
     // PostgreSQL hides a setting that no extension has defined.
     const areCustom = this.#watched.map((name) => `pg_settings_get_flags('${name}') @> '{NO_SHOW_ALL}'`);
-    this.text = `SELECT json_build_array(${FIXED_LISTS}, ${valuesOf(this.#watched)}, ARRAY[${areCustom}]::bool[],
+    this.text = `SELECT json_build_array(pg_backend_pid(), ${FIXED_LISTS}, ${valuesOf(this.#watched)}, ARRAY[${areCustom}]::bool[],
   ${valuesOf(this.#tunable.map(([name]) => name))}, ${foreknown.listsTemporary ? TEMPORARY_OBJECTS : NO_TEMPORARY_OBJECTS})::text`;
   }
 
   /** Returns undefined if the answer is malformed. */
-  factsIn(answer: string): SessionFacts | undefined {
+  factsIn(text: string): SessionFacts | undefined {
     try {
-      const facts = this.#factsOf(JSON.parse(answer));
-      return facts && { ...facts, answer: `${this.#foreknown.hasUnnamedSetting} ${answer}` };
+      const [processId, ...lists]: [number, ...Answer] = JSON.parse(text);
+      const facts = this.#factsOf(lists);
+      const answer = JSON.stringify([this.#foreknown.hasUnnamedSetting, lists]);
+      return facts && { ...facts, processId, answer };
     } catch {
       return undefined;
     }
   }
 
   #factsOf([identity, formats, timeouts, watched, areCustom, tunable, temporary]: Answer):
-    | Omit<SessionFacts, 'answer'>
+    | Omit<SessionFacts, 'answer' | 'processId'>
     | undefined {
     const [server, role, login, searchPath] = identity;
     const isComplete = [server, role, login, searchPath].every((one) => typeof one === 'string');
