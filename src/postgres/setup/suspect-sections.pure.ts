@@ -10,7 +10,7 @@ const KINDS = [
   {
     words:
       /(token|password|passwd|secret|session|credential|jwk|\b(api|access|private|signing) ?key|\b(t?otp|mfa|vault))s? /,
-    text: 'The names of these tables, or of their columns, suggest tokens, passwords or sessions, which everybody with access to the cache could read.',
+    text: 'The names of these tables, or of their columns, suggest tokens, passwords or sessions, which everybody with access to the cache could read. Tables of settings often hold secrets too.',
   },
   {
     words: /\b(job|queue|outbox|pgboss|pgmq|graphile worker)s? /,
