@@ -7,6 +7,7 @@ import { PgDatabase } from '#src/postgres/pg/pg-database.js';
 import { Analyses } from '#src/postgres/pools/analyses.js';
 import { setTrackerWait } from '#src/postgres/pools/mutants.testkit.js';
 import { definitionMutants, setWriteWait } from '#src/postgres/queries/mutants.testkit.js';
+import { eventually } from '../harness/eventually.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { skipFor } from '../harness/skip.js';
 import { type Queryable, scenariosFor } from './caching-shop.js';
@@ -190,9 +191,17 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
       await s.followed.caughtUp();
       const expected = await outcomeOf(plain, text, values);
       if (JSON.stringify(expected) === JSON.stringify(old)) throw new Error('The change has no effect.');
-      // The first calls may go to the database only because they wait for an analysis.
-      for (let round = 0; round < 20; round++, await sleep(5))
+      // A call says nothing if it goes to the database only because it waits for the catalog, an analysis or a flag.
+      const waits = (): string => {
+        const passedBy = s.followed.stats().cachedQueries?.passedBy ?? {};
+        return ['new', 'behind', 'written', 'unanswered'].map((label) => passedBy[label]).join();
+      };
+      let rounds = 0;
+      await eventually(async () => {
+        const before = waits();
         assert.deepEqual(await outcomeOf(pool, text, values), expected);
+        return waits() === before && ++rounds === 20;
+      }, 'twenty calls have not waited');
     });
 
   scenario('notices a privilege that was gone again before the reader looked', [], async (s) => {

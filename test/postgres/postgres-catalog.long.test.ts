@@ -7,6 +7,7 @@ import { LoaderCatalog } from '#src/postgres/coordination/loader-catalog.js';
 import { followPostgres } from '#src/postgres/index.js';
 import { PgConnection } from '#src/postgres/pg/pg-connection.js';
 import { PgDatabase } from '#src/postgres/pg/pg-database.js';
+import { Reaches } from '#src/postgres/queries/reaches.js';
 import { eventually } from '../harness/eventually.js';
 import { freePort } from '../harness/ports.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
@@ -104,6 +105,7 @@ describe('the catalog', skipFor(missingPostgres), () => {
     t.onTestFinished(() => server.stop());
     using listings = vi.spyOn(PgDatabase.prototype, 'describeTables');
     using maps = vi.spyOn(PgDatabase.prototype, 'reach');
+    using announced = vi.spyOn(Reaches.prototype, 'onAnnounced');
     const untilHits = Array.from({ length: 6 }, () => {
       const cache = createCache({ url: `redis://127.0.0.1:${server.port}`, ttl: '1h', deadline: '10s' });
       const followed = followPostgres(cache, { url: shop.url(), maxLag: '1m' });
@@ -119,8 +121,13 @@ describe('the catalog', skipFor(missingPostgres), () => {
       };
     });
     await Promise.all(untilHits.map((untilHit) => untilHit()));
+    // A hit needs no map. A process that still wanted the first one after the migration would have to read it again.
+    const haveMaps = (): boolean =>
+      announced.mock.contexts.every((one) => (one as Reaches).map !== undefined);
+    await eventually(haveMaps, 'all have the map', POLL);
     await shop.sql('ALTER TABLE t0 ADD note text DEFAULT 1');
     await Promise.all(untilHits.map((untilHit) => untilHit()));
+    await eventually(haveMaps, 'all have the new map', POLL);
     assert.deepEqual(
       listings.mock.calls.map(([known]) => known.length),
       [0, tables.length],

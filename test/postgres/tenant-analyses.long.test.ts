@@ -19,6 +19,8 @@ type MutantName = keyof typeof tenantMutants;
 const TENANTS = ['first', 'model', 'other'];
 const COMMON = `CREATE PUBLICATION nuthatch; CREATE COLLATION loose (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
   ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO PUBLIC; ALTER DEFAULT PRIVILEGES GRANT USAGE ON SCHEMAS TO PUBLIC`;
+/** The views, the partitions, and the table with a policy. A query that names one needs a tree for each tenant. */
+const HIDES_TABLES = /\b(profiles|totals|cards|ranks|activity|events\d|notes)\b/;
 const SWAP = (schema: string): string =>
   ['id TO spare', 'team_id TO id', 'spare TO team_id']
     .map((names) => `ALTER TABLE ${schema}.users RENAME ${names};`)
@@ -56,9 +58,11 @@ describe('the analysis of a tenant', skipFor(missingPostgres), () => {
     for (const text of [...written, ...generated]) {
       const senderOf = (searchPath: string): Sender => ({ text, role: 'app', searchPath });
       for (const name of ['first', 'model']) await comparison.analyze(analyses, senderOf(name));
-      if (await comparison.assertEqual(analyses, 'other', senderOf('other'))) shared++;
+      const isShared = await comparison.assertEqual(analyses, 'other', senderOf('other'));
+      if (written.includes(text)) shared += Number(isShared);
+      else assert.ok(isShared || HIDES_TABLES.test(text), text);
     }
-    assert.ok(shared > (written.length + generated.length) / 2, `Only ${shared} trees were shared.`);
+    assert.ok(shared > written.length / 2, `Only ${shared} written queries were shared.`);
   });
 
   test('is its own however the tenants differ, but not with the mutants', async (t) => {
