@@ -204,7 +204,7 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
       await next.sql('SELECT pg_promote()');
       await pooler.leadTo(next);
       await forLoaders.query(`UPDATE users SET name = 'Grace'`);
-      // An answer about the session counts for less than the default of maxLag.
+      // The default of maxLag must hold here too.
       await sleep(5_000);
       assert.deepEqual([await names.read(USER, 1), await isKept()], ['Grace', false]);
       const isReported = (): boolean => /does not lead to/.test(followed.stats().problem ?? '');

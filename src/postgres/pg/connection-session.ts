@@ -24,14 +24,24 @@ import { internalsOf } from './pg-internals.js';
 
 /** Reloading the server's configuration changes a session without any statement, so an answer is not used for longer than this. */
 const MAX_AGE_MS = 30_000;
-/** A pooler can also move a connection to another server at any time. This is less than the default of `maxLag`. */
-const MAX_AGE_BEHIND_POOLER_MS = 4_000;
+/** A pooler can move its connections to another server, so one of them must have reached theirs within this time. It is below the default of `maxLag`. */
+const MAX_UNREACHED_MS = 4_000;
+/** A server has a new identity after each restart. */
+const MAX_SERVERS = 64;
 const RESETS_ALL = /^\s*(?:reset|discard)\s+all\b/i;
+
+/** What the connections of a pool share. */
+export interface SessionSource {
+  readonly settings: PoolSettings;
+  /** For each server, this has the time of the latest question that it has answered. */
+  readonly reachedMs: Map<string, number>;
+}
 
 export class ConnectionSession {
   readonly #client: Client;
   readonly #queries: OwnQueries;
   readonly #settings: PoolSettings;
+  readonly #reachedMs: Map<string, number>;
   #state: 'unknown' | 'asking' | 'known' | 'partly known' = 'unknown';
   /** The latest question. It stays even if its answer no longer holds. */
   #question: SessionQuestion | undefined;
@@ -43,10 +53,11 @@ export class ConnectionSession {
   /** Once this is true, each question lists the temporary objects. */
   #hasTemporarySchema = false;
 
-  constructor(client: Client, queries: OwnQueries, settings: PoolSettings) {
+  constructor(client: Client, queries: OwnQueries, { settings, reachedMs }: SessionSource) {
     this.#client = client;
     this.#queries = queries;
     this.#settings = settings;
+    this.#reachedMs = reachedMs;
   }
 
   /** The complete facts, if they still hold. */
@@ -123,8 +134,11 @@ export class ConnectionSession {
 
   /** A pooler reveals itself at the login, where it has to invent the ID of the server's process. */
   #isOld(): boolean {
-    const isDirect = this.latest?.processId === internalsOf(this.#client).processID;
-    return hostTime.now() - this.#askedMs >= (isDirect ? MAX_AGE_MS : MAX_AGE_BEHIND_POOLER_MS);
+    const { latest } = this;
+    const nowMs = hostTime.now();
+    if (nowMs - this.#askedMs >= MAX_AGE_MS) return true;
+    if (latest === undefined || latest.processId === internalsOf(this.#client).processID) return false;
+    return nowMs - (this.#reachedMs.get(latest.server) ?? this.#askedMs) >= MAX_UNREACHED_MS;
   }
 
   #ask(isInTransaction: boolean): SessionQuestion {
@@ -154,6 +168,8 @@ export class ConnectionSession {
     assert(this.#question !== undefined, 'an answer follows a question');
     this.#hasTemporarySchema ||= question.answer?.temporary === null;
     if (question !== this.#question) return;
+    if (this.#reachedMs.size >= MAX_SERVERS) this.#reachedMs.clear();
+    if (question.answer !== undefined) this.#reachedMs.set(question.answer.server, this.#askedMs);
     if (!question.answer?.temporary) this.#state = 'unknown';
     else if (this.#state === 'asking') this.#state = 'known';
   }
