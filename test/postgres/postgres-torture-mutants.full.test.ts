@@ -1,4 +1,8 @@
-/** Checks that the torture test of `nuthatch/postgres` notices a missing rule, given the fault that the rule is for. */
+// @runs alone
+/**
+ * Checks that the torture test of `nuthatch/postgres` notices a missing rule, given the fault that the rule is for. A run
+ * begins only once the cache keeps up, which it may never do while other tests share the CPU.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
 import { missingPostgres } from '../harness/postgres.js';
@@ -21,7 +25,9 @@ const CASES: readonly (readonly [MutantName, FaultName, RegExp?])[] = [
   ['queries.skipsWaits', 'none', /confirmed by/],
   ['queries.missesOwnWrites', 'freeze-reader', /by the same process/],
   ['queries.trustsForever', 'freeze-reader', /ms earlier/],
-  ['channel.raisesNoFlags', 'none', /visible in PostgreSQL, after a lock/],
+  // A lock holds up the reads of its process, so a missing flag alone does not show after one.
+  ['queries.missesOwnWrites', 'none', /visible in PostgreSQL, after a lock/],
+  ['channel.raisesNoFlags', 'none', /visible in PostgreSQL, after a job/],
   ['channel.ignoresFlags', 'none', /visible in PostgreSQL, after a job/],
   ['channel.recallsWithoutGrant', 'reader-without-channel'],
   ['channel.publishesNoTags', 'none', /confirmed by/],
