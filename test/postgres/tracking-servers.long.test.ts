@@ -6,8 +6,9 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import pg from 'pg';
 import Cursor from 'pg-cursor';
-import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest';
+import { afterAll, beforeAll, describe, type TestContext, test, vi } from 'vitest';
 import { setTrackerWait } from '#src/postgres/pools/mutants.testkit.js';
+import { SessionQuery } from '#src/postgres/pools/session-facts.js';
 import { setWriteWait } from '#src/postgres/queries/mutants.testkit.js';
 import { eventually } from '../harness/eventually.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
@@ -210,6 +211,31 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
       const isReported = (): boolean => /does not lead to/.test(followed.stats().problem ?? '');
       await eventually(async () => (await names.read(USER, 1)) === 'Grace' && isReported(), 'it is reported');
       await eventually(() => !isReported(), 'the report ends with the queries');
+    },
+  );
+
+  test(
+    'checks the server on one connection of a pool behind PgBouncer, and on none of a direct pool',
+    skipFor(missing(PGBOUNCER, 'pgbouncer')),
+    async (t) => {
+      const { shop, followed, trackedPool } = await openTrackedShop(t, postgres);
+      const pooler = await startPgBouncer(t, postgres);
+      const questionsAfterPause = async (connectionString: string): Promise<number> => {
+        const pool = trackedPool({ connectionString, max: 3 }, { cache: true });
+        await cachedNames(followed, pool).hit(USER, 1);
+        const clients = await Promise.all([pool.connect(), pool.connect(), pool.connect()]);
+        try {
+          for (const client of clients) await cachedNames(followed, client).hit(USER, 1);
+          await sleep(5_000);
+          using questions = vi.spyOn(SessionQuery.prototype, 'factsIn');
+          for (const client of clients) await cachedNames(followed, client).read(USER, 1);
+          return questions.mock.calls.length;
+        } finally {
+          for (const client of clients) client.release();
+        }
+      };
+      assert.equal(await questionsAfterPause(shop.url('shop', pooler.port)), 1);
+      assert.equal(await questionsAfterPause(shop.url('shop')), 0);
     },
   );
 
