@@ -23,8 +23,6 @@ const LARGE_VALUE = Array.from({ length: 400_000 }, (_, i) => i).join();
 
 /** Current nodes form a cluster with those of these releases. */
 const COMPATIBLE = RELEASES.slice(RELEASES.indexOf(PREVIOUS_RELEASE));
-/** The nodes have not changed since this release. */
-const SAME_NODES = '9f074c66';
 
 for (const commit of sized({ usual: COMPATIBLE.slice(-1), full: COMPATIBLE }))
   test(
@@ -93,10 +91,9 @@ for (const commit of sized({ usual: COMPATIBLE.slice(-1), full: COMPATIBLE }))
         await check();
       }
       const doctor = await cluster.nodes[1].command('doctor');
-      assert.equal(
+      assert.ok(
         doctor.stdout.replaceAll(/\s+/g, ' ').includes(`:${cluster.nodes[0].port} runs an earlier build`),
-        commit !== SAME_NODES,
-        `the doctor names the node that is left if it differs: ${doctor.stdout}`,
+        `the doctor names the node that is left: ${doctor.stdout}`,
       );
       await cluster.addNodes(2);
       // The slots move while one node still runs the earlier release.
