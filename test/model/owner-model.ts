@@ -65,15 +65,8 @@ export async function runOwnerModel(start: () => Promise<ModelEngine>, rounds: n
     const seed = Number(process.env['MODEL_SEED'] ?? 1);
     for (let round = 0; round < rounds || Object.values(run.situations).includes(0); round++) {
       assert.ok(round < rounds + MAX_ROUNDS, `not all situations occur: ${JSON.stringify(run.situations)}`);
-      const queue = fc
-        .sample(requests, { numRuns: REQUESTS_PER_ROUND, seed: seed + round, unbiased: true })
-        .values();
-      const work = async (): Promise<void> => {
-        for (const drawn of queue) await run.serve(drawn).then(() => sleep(1));
-      };
-      // A violation comes first, because it can make later requests fail. In the wrong context, nested reads wait for each other's permits.
-      await Promise.all(Array.from({ length: WORKERS }, work)).finally(() =>
-        assert.deepEqual([...run.violations], []),
+      await run.serveAll(
+        fc.sample(requests, { numRuns: REQUESTS_PER_ROUND, seed: seed + round, unbiased: true }),
       );
       run.situations.refreshes = run.caches.reduce((sum, cache) => sum + cache.stats().earlyRefreshes, 0);
     }
@@ -118,7 +111,22 @@ class Run {
     return result as T;
   }
 
-  async serve(drawn: Drawn): Promise<void> {
+  /** After a failure, no request starts. Those in flight are awaited, so that none outlives the test. */
+  async serveAll(queue: Drawn[]): Promise<void> {
+    const errors: unknown[] = [];
+    const work = async (): Promise<void> => {
+      while (queue.length > 0 && errors.length === 0) {
+        await this.#serve(queue.shift() as Drawn).catch((error) => errors.push(error));
+        await sleep(1);
+      }
+    };
+    await Promise.all(Array.from({ length: WORKERS }, work));
+    // A violation comes first, because it can make later requests fail. In the wrong context, nested reads wait for each other's permits.
+    assert.deepEqual([...this.violations], []);
+    if (errors.length > 0) throw errors[0];
+  }
+
+  async #serve(drawn: Drawn): Promise<void> {
     const request = new Request(this, drawn);
     try {
       const rows = await current.run(drawn.tenant, () => request.read());
