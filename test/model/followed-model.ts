@@ -21,7 +21,10 @@ import type { Call, World } from './world.js';
 const SLOW_MS = 450;
 /** An invalidation that misses its deadline was sent this long ago. */
 const ATTEMPT_MS = 1_000;
-const UNSETTLED = /the slots or the primaries of the cluster are still changing|has been running for \d+ ms/;
+const UNSETTLED = /the slots or the primaries of the cluster are still changing/;
+const LONG_BARRIER = /has been running for \d+ ms/;
+/** The models of several engines share one event loop. Above this utilization, any invalidation can outlast a loader's patience. */
+const SATURATED = 0.9;
 
 /** A call of `caughtUp` that has resolved: the tick at which it began, and the version of the database at that time. */
 interface Sync {
@@ -169,13 +172,17 @@ export class FollowedModel {
 
   #startFollowing(cache: Cache): FollowedCache {
     const world = this.#world;
+    const atStart = performance.eventLoopUtilization();
     // The world excuses a long write pause only for the calls that it has made itself, and not for those of the reader.
     cache.on('cacheError', ({ error }) => {
+      if (!(error instanceof ClientError)) return;
       // The deadline ends a call that is waiting for a shard. A fan-out that has run out of attempts gives up by itself,
       // and so does a loader that has waited too long for its barrier.
-      const isLate =
-        error instanceof ClientError && (error.code === 'DEADLINE' || UNSETTLED.test(error.message));
+      const isBarrier = LONG_BARRIER.test(error.message);
+      const isLate = isBarrier || error.code === 'DEADLINE' || UNSETTLED.test(error.message);
       if (isLate && world.wasResizingWithin(ATTEMPT_MS)) world.isDisturbed = true;
+      if (isBarrier && performance.eventLoopUtilization(atStart).utilization > SATURATED)
+        world.isDisturbed = true;
     });
     const followers = this.#followers;
     const undo = override(
