@@ -23,7 +23,7 @@ const SLOW_MS = 450;
 const ATTEMPT_MS = 1_000;
 const UNSETTLED = /the slots or the primaries of the cluster are still changing/;
 const LONG_BARRIER = /has been running for \d+ ms/;
-/** The models of several engines share one event loop. Above this utilization, any invalidation can outlast a loader's patience. */
+/** The models of several engines share one event loop. Above this utilization, an invalidation can take longer than a loader waits. */
 const SATURATED = 0.9;
 
 /** A call of `caughtUp` that has resolved: the tick at which it began, and the version of the database at that time. */
