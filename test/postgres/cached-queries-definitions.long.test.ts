@@ -204,6 +204,16 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
       }, 'twenty calls have not waited');
     });
 
+  scenario('caches on a new connection whose search path hides built-in types', [], async (s) => {
+    for (const type of ['text', 'json', 'oid', 'bool', 'regclass'])
+      await s.shop.sql(`CREATE DOMAIN public.${type} AS varchar(1)`);
+    await s.followed.caughtUp();
+    const client = await s.connect(s.poolOf(s.followed, { options: '-c search_path=public,pg_catalog' }));
+    await client.query('CREATE TEMPORARY TABLE notes ()');
+    await s.warm(client, USER, 1);
+    await s.warm(client, TEAM_OF_USER, 1);
+  });
+
   scenario('notices a privilege that was gone again before the reader looked', [], async (s) => {
     await s.shop.sql('GRANT SELECT ON other.users TO ada');
     await s.followed.caughtUp();

@@ -8,7 +8,7 @@ const MISSES_ADDED_TABLES = `current_setting('server_version_num')::int
   <@ ANY (ARRAY[int4range(150000, 150013), int4range(160000, 160009), int4range(170000, 170005)])`;
 
 /** An expression that identifies a database on a running server, whichever address, role and settings lead to it. */
-export const SERVER_IDENTITY = `extract(epoch FROM pg_postmaster_start_time())::text || '/' || current_database()`;
+export const SERVER_IDENTITY = `extract(epoch FROM pg_postmaster_start_time())::pg_catalog.text || '/' || current_database()`;
 
 /** Returns a ServerStatus. It also works on old versions, so that their version can be reported. $1 is the publication. */
 export const STATUS = `

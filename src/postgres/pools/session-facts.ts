@@ -1,4 +1,7 @@
-/** The question that a connection is asked about its session, and what its answer means. */
+/**
+ * The question that a connection is asked about its session, and what its answer means.
+ * It names the schema of each type, because a temporary table or the search path can hide a built-in one.
+ */
 import { ANY_SETTING } from '../analysis/settings.pure.js';
 import { SERVER_IDENTITY } from '../database/server-queries.js';
 import type { LocalSettings } from './sent-query.js';
@@ -42,12 +45,12 @@ const FORMATS =
     /\s+/,
   );
 /** A role can be renamed, and another one can then take its name. */
-const IDENTITY = `${SERVER_IDENTITY}, current_user::text, session_user::text, current_setting('search_path'),
-  to_regrole(quote_ident(current_user))::oid::text`;
+const IDENTITY = `${SERVER_IDENTITY}, current_user::pg_catalog.text, session_user::pg_catalog.text, current_setting('search_path'),
+  to_regrole(quote_ident(current_user))::pg_catalog.oid::pg_catalog.text`;
 const FIXED_LISTS = `ARRAY[${IDENTITY}], ${valuesOf(FORMATS)}, ${valuesOf(['statement_timeout', 'lock_timeout'])}`;
 
 /** A failure would abort the application's transaction, so this reads no table. It is null if there is a temporary schema to list. */
-const NO_TEMPORARY_OBJECTS = `CASE WHEN pg_my_temp_schema() = 0 OR NOT has_table_privilege('pg_catalog.pg_class', 'SELECT') THEN '[]'::json END`;
+const NO_TEMPORARY_OBJECTS = `CASE WHEN pg_my_temp_schema() = 0 OR NOT has_table_privilege('pg_catalog.pg_class', 'SELECT') THEN '[]'::pg_catalog.json END`;
 /** Lists each name, and whether it exists in another schema too. `pg_depend` has an index by the schema, which `pg_class` lacks. */
 const TEMPORARY_OBJECTS = `ARRAY(SELECT json_build_array(name,
     EXISTS (SELECT FROM pg_catalog.pg_class WHERE relname = name AND relpersistence <> 't')
@@ -55,7 +58,7 @@ const TEMPORARY_OBJECTS = `ARRAY(SELECT json_build_array(name,
   FROM pg_catalog.pg_depend, LATERAL (
     SELECT relname FROM pg_catalog.pg_class WHERE oid = objid AND classid = tableoid
     UNION ALL SELECT typname FROM pg_catalog.pg_type WHERE oid = objid AND classid = tableoid) AS found (name)
-  WHERE refclassid = 'pg_catalog.pg_namespace'::regclass AND refobjid = pg_my_temp_schema())`;
+  WHERE refclassid = 'pg_catalog.pg_namespace'::pg_catalog.regclass AND refobjid = pg_my_temp_schema())`;
 
 const MS_PER_UNIT: Readonly<Record<string, number>> = { ms: 1, s: 1e3, min: 6e4, h: 3.6e6, d: 8.64e7 };
 
@@ -93,8 +96,8 @@ export class SessionQuery {
     this.#tunable = [...settings.tunable];
     // PostgreSQL hides a setting that no extension has defined.
     const areCustom = this.#watched.map((name) => `pg_settings_get_flags('${name}') @> '{NO_SHOW_ALL}'`);
-    this.text = `SELECT json_build_array(pg_backend_pid(), ${FIXED_LISTS}, ${valuesOf(this.#watched)}, ARRAY[${areCustom}]::bool[],
-  ${valuesOf(this.#tunable.map(([name]) => name))}, ${foreknown.listsTemporary ? TEMPORARY_OBJECTS : NO_TEMPORARY_OBJECTS})::text`;
+    this.text = `SELECT json_build_array(pg_backend_pid(), ${FIXED_LISTS}, ${valuesOf(this.#watched)}, ARRAY[${areCustom}]::pg_catalog.bool[],
+  ${valuesOf(this.#tunable.map(([name]) => name))}, ${foreknown.listsTemporary ? TEMPORARY_OBJECTS : NO_TEMPORARY_OBJECTS})::pg_catalog.text`;
   }
 
   /** Returns undefined if the answer is malformed. */
@@ -157,7 +160,7 @@ export function settingsInCatalog({ role }: SessionFacts): LocalSettings {
 
 /** @param names They consist of word characters and dots. */
 function valuesOf(names: readonly string[]): string {
-  return `ARRAY[${names.map((name) => `current_setting('${name}', true)`)}]::text[]`;
+  return `ARRAY[${names.map((name) => `current_setting('${name}', true)`)}]::pg_catalog.text[]`;
 }
 
 /** @param timeouts Settings such as '200ms' or '1min'. The value '0' means that there is no limit. */

@@ -15,7 +15,7 @@ const SETS =
 
 /** Lists the settings of the loaded extensions and of the planner, with their defaults. The plan decides the result of an approximate index. */
 export const TUNABLE_SETTINGS: OwnQuery = {
-  text: `SELECT pg_catalog.json_object_agg(name, CASE WHEN setting = boot_val THEN pg_catalog.current_setting(name) ELSE coalesce(boot_val, '') END)::text
+  text: `SELECT pg_catalog.json_object_agg(name, CASE WHEN setting = boot_val THEN pg_catalog.current_setting(name) ELSE coalesce(boot_val, '') END)::pg_catalog.text
   FROM pg_catalog.pg_settings WHERE context = 'user' AND name ~ '^(enable_\\w+|\\w+_cost|\\w+(\\.\\w+)+)$'`,
   values: [],
 };
