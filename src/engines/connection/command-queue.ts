@@ -32,6 +32,8 @@ export class CommandQueue<C extends QueuedCommand<C>> {
   first: C | undefined;
   size = 0;
   #last: C | undefined;
+  /** The latest command that has been put back, unless one has been removed since. */
+  #putBack: C | undefined;
   #bytes = 0;
   readonly #clock: DeadlineClock;
 
@@ -47,9 +49,20 @@ export class CommandQueue<C extends QueuedCommand<C>> {
   }
 
   push(command: C): void {
-    if (this.#last === undefined) this.first = command;
-    else this.#last.next = command;
-    this.#last = command;
+    this.#insertAfter(this.#last, command);
+  }
+
+  /** Returns a removed command to the front, so that it does not wait for the whole queue again. Several of them keep their order. */
+  putBack(command: C): void {
+    this.#insertAfter(this.#putBack, command);
+    this.#putBack = command;
+  }
+
+  #insertAfter(previous: C | undefined, command: C): void {
+    command.next = previous === undefined ? this.first : previous.next;
+    if (previous === undefined) this.first = command;
+    else previous.next = command;
+    if (previous === this.#last) this.#last = command;
     this.size++;
     this.#bytes += command.bytes;
   }
@@ -60,6 +73,7 @@ export class CommandQueue<C extends QueuedCommand<C>> {
     if (command === undefined) return undefined;
     this.first = command.next;
     command.next = undefined;
+    this.#putBack = undefined;
     this.#bytes -= command.bytes;
     if (--this.size === 0) this.#last = undefined;
     this.#clock.noteDelay(Math.min(this.#clock.now() - command.queuedMs, command.deadlineMs));

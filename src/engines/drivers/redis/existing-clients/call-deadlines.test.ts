@@ -102,6 +102,19 @@ test('a call gets the room that the application frees, but is never sent after i
   assert.deepEqual([await answered, state.sent], ['answered', ['answered']]);
 });
 
+test('a call that the client refuses keeps its place among the waiting ones', async () => {
+  const { state, answers, pass, get } = limited(10, 'The queue is full');
+  const keys = Array.from({ length: 200 }, (_, i) => String(i));
+  const replies = Promise.all(keys.map(get));
+  for (let round = 0; round < 100; round++) {
+    await pass(50);
+    for (const answer of answers.splice(0)) answer();
+  }
+  await replies;
+  assert.ok(state.refused > keys.length, 'some calls have been refused after they had waited');
+  assert.deepEqual(state.sent, keys);
+});
+
 test('the burst of one cache leaves room for another cache on the same client', async () => {
   const { answers, pass, get, getInOtherCache } = limited(10, 'The queue is full');
   const keys = Array.from({ length: 200 }, (_, i) => String(i));

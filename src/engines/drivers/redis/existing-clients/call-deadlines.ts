@@ -46,6 +46,7 @@ class Call implements WheelItem<Call>, QueuedCommand<Call>, SentCall {
   sentMs = 0;
   seenBytes = 0;
   isWaiting = false;
+  hasWaited = false;
   readonly use: LibraryCall;
   readonly queuedMs: number;
   readonly deadlineMs: number;
@@ -165,8 +166,10 @@ export class CallDeadlines {
       call.fail(refusal ?? new ClientError('OVERLOADED', message));
       return;
     }
+    if (call.hasWaited) this.#queue.putBack(call);
+    else this.#queue.push(call);
     call.isWaiting = true;
-    this.#queue.push(call);
+    call.hasWaited = true;
     this.#wheel.add(call, endMs);
   }
 
