@@ -31,7 +31,8 @@ const mutants = {
 const WRONG_ROWS = /^SELECT .* returned .* The versions/;
 
 const SYMPTOMS: Partial<Record<keyof typeof mutants, RegExp>> = {
-  ignoresOrder: /^SELECT .* returned/,
+  // A read that overlaps a write can take over its wait, and the write then resolves too early for followed values too.
+  ignoresOrder: /^A read returned an outdated result|^SELECT .* returned/,
   cachesDoubts: /^SELECT coalesce\(latest_note/,
   cachesInTransactions: WRONG_ROWS,
   cachesInLoaders: /^Load \d+ had no reason|^A read returned an outdated result/,
