@@ -31,7 +31,7 @@ const mutants = {
 const WRONG_ROWS = /^SELECT .* returned .* The versions/;
 
 const SYMPTOMS: Partial<Record<keyof typeof mutants, RegExp>> = {
-  // A read that overlaps a write can take over its wait, and the write then resolves too early for followed values too.
+  // A read that overlaps a write can take over its wait, so the write resolves before followed values are invalidated.
   ignoresOrder: /^A read returned an outdated result|^SELECT .* returned/,
   cachesDoubts: /^SELECT coalesce\(latest_note/,
   cachesInTransactions: WRONG_ROWS,
