@@ -215,6 +215,45 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
   );
 
   test(
+    'invalidates what was loaded before it noticed that PgBouncer had moved to a server that is not followed',
+    skipFor(missing(PGBOUNCER, 'pgbouncer')),
+    async (t) => {
+      const { shop, followed: reader, plainPool, trackedPool, name } = await openTrackedShop(t, postgres);
+      const next = await postgres.startStandby('abandoned');
+      t.onTestFinished(() => next.stop());
+      await next.sql('SELECT pg_promote()');
+      const ofNext = plainPool({ connectionString: shop.url('shop', next.server.port) });
+      await ofNext.query(`UPDATE users SET name = 'Grace'`);
+      const pooler = await startPgBouncer(t, postgres);
+      const followed = shop.follow();
+      await followed.ready();
+      const config = { connectionString: shop.url('shop', pooler.port), max: 2 };
+      const pool = followed.track(plainPool(config), { cache: true });
+      const client = await pool.connect();
+      t.onTestFinished(() => client.release());
+      const pooled = cachedNames(followed, client);
+      const direct = cachedNames(reader, trackedPool({}, { cache: true }));
+      const load = (id: number) => followed.getOrLoad(id, () => name(USER, id, pool));
+      assert.deepEqual([await pooled.hit(USER, 1), await direct.hit(USER, 1)], ['Ada', 'Ada']);
+      // The client asks for its server again after this, so it stays unaware of the move for as long as possible.
+      await client.query('RESET search_path');
+      assert.deepEqual([await pooled.hit(USER, 1), await load(1)], ['Ada', 'Ada']);
+
+      await pooler.leadTo(next);
+      // The pool's other connection notices the move at once.
+      await pool.query('RESET search_path');
+      assert.equal(await load(3), 'Grace');
+      await eventually(async () => (await load(1)) === 'Grace', 'the value of the loader is invalidated');
+      for (let round = 0; round < 3; round++) await pooled.read(USER, 2);
+      // Without pauses, the reader's process keeps its lease, and would go on serving the row from its memory.
+      await eventually(async () => (await direct.hit(USER, 2)) === 'Bob', 'the wrong row is invalidated');
+
+      await pooler.leadTo(postgres);
+      assert.deepEqual([await pooled.hit(USER, 2), await direct.hit(USER, 2)], ['Bob', 'Bob']);
+    },
+  );
+
+  test(
     'checks the server on one connection of a pool behind PgBouncer, and on none of a direct pool',
     skipFor(missing(PGBOUNCER, 'pgbouncer')),
     async (t) => {

@@ -15,6 +15,7 @@ import { hostTime } from '../../engines/index.js';
 import type { TextDescription } from '../analysis/query-text.pure.js';
 import { ANY_SETTING } from '../analysis/settings.pure.js';
 import type { DescribedText } from '../pools/described-texts.js';
+import { MAX_UNREACHED_MS } from '../pools/known-servers.js';
 import { asOwnWork, runOutside } from '../pools/query-contexts.js';
 import type { SessionQuestion } from '../pools/sent-query.js';
 import { type SessionFacts, SessionQuery } from '../pools/session-facts.js';
@@ -24,8 +25,6 @@ import { internalsOf } from './pg-internals.js';
 
 /** Reloading the server's configuration changes a session without any statement, so an answer is not used for longer than this. */
 const MAX_AGE_MS = 30_000;
-/** A pooler can move its connections to another server, so one of them must have reached theirs within this time. It is below the default of `maxLag`. */
-const MAX_UNREACHED_MS = 4_000;
 /** A server has a new identity after each restart. */
 const MAX_SERVERS = 64;
 const RESETS_ALL = /^\s*(?:reset|discard)\s+all\b/i;
@@ -35,13 +34,15 @@ export interface SessionSource {
   readonly settings: PoolSettings;
   /** For each server, this has the time of the latest question that it has answered. */
   readonly reachedMs: Map<string, number>;
+  /** Receives the server that has answered a question through a pooler, if the pool has also reached another one. */
+  onMoved(server: string): void;
 }
 
 export class ConnectionSession {
   readonly #client: Client;
   readonly #queries: OwnQueries;
   readonly #settings: PoolSettings;
-  readonly #reachedMs: Map<string, number>;
+  readonly #source: SessionSource;
   #state: 'unknown' | 'asking' | 'known' | 'partly known' = 'unknown';
   /** The latest question. It stays even if its answer no longer holds. */
   #question: SessionQuestion | undefined;
@@ -53,11 +54,11 @@ export class ConnectionSession {
   /** Once this is true, each question lists the temporary objects. */
   #hasTemporarySchema = false;
 
-  constructor(client: Client, queries: OwnQueries, { settings, reachedMs }: SessionSource) {
+  constructor(client: Client, queries: OwnQueries, source: SessionSource) {
     this.#client = client;
     this.#queries = queries;
-    this.#settings = settings;
-    this.#reachedMs = reachedMs;
+    this.#settings = source.settings;
+    this.#source = source;
   }
 
   /** The complete facts, if they still hold. */
@@ -132,13 +133,17 @@ export class ConnectionSession {
     return setsSettings || (this.#state !== 'partly known' && !this.#settings.areRead);
   }
 
-  /** A pooler reveals itself at the login, where it has to invent the ID of the server's process. */
   #isOld(): boolean {
     const { latest } = this;
     const nowMs = hostTime.now();
     if (nowMs - this.#askedMs >= MAX_AGE_MS) return true;
-    if (latest === undefined || latest.processId === internalsOf(this.#client).processID) return false;
-    return nowMs - (this.#reachedMs.get(latest.server) ?? this.#askedMs) >= MAX_UNREACHED_MS;
+    if (latest === undefined || !this.#isBehindPooler(latest)) return false;
+    return nowMs - (this.#source.reachedMs.get(latest.server) ?? this.#askedMs) >= MAX_UNREACHED_MS;
+  }
+
+  /** A pooler reveals itself at the login, where it has to invent the ID of the server's process. */
+  #isBehindPooler({ processId }: SessionFacts): boolean {
+    return processId !== internalsOf(this.#client).processID;
   }
 
   #ask(isInTransaction: boolean): SessionQuestion {
@@ -168,10 +173,16 @@ export class ConnectionSession {
     assert(this.#question !== undefined, 'an answer follows a question');
     this.#hasTemporarySchema ||= question.answer?.temporary === null;
     if (question !== this.#question) return;
-    if (this.#reachedMs.size >= MAX_SERVERS) this.#reachedMs.clear();
-    if (question.answer !== undefined) this.#reachedMs.set(question.answer.server, this.#askedMs);
+    if (question.answer !== undefined && this.#isBehindPooler(question.answer))
+      this.#noteReached(question.answer.server);
     if (!question.answer?.temporary) this.#state = 'unknown';
     else if (this.#state === 'asking') this.#state = 'known';
+  }
+
+  #noteReached(server: string): void {
+    const { reachedMs } = this.#source;
+    if (reachedMs.size >= MAX_SERVERS) reachedMs.clear();
+    if (reachedMs.set(server, this.#askedMs).size > 1) this.#source.onMoved(server);
   }
 }
 

@@ -2,10 +2,17 @@
  * Decides whether a connection leads to the followed database, or to one of its `replicas`. Another database can have tables
  * of the same names, and the reader does not wait for a standby that it does not know. Addresses cannot tell, because of proxies.
  */
+import { pause } from '../../engines/index.js';
+import { ALL } from '../catalog/tags.pure.js';
 import type { FollowerServices } from '../coordination/follower-services.js';
+import { invalidate } from '../coordination/resets.js';
 import { OTHER_SERVER } from './reasons.pure.js';
 import type { QuerySource, SpareConnection } from './sent-query.js';
 
+/** A pooler can move its connections to another server, so one of them must have reached theirs within this time. It is below the default of `maxLag`. */
+export const MAX_UNREACHED_MS = 4_000;
+/** By this time, all connections of a pool have noticed a move, and the calls that were admitted before that have begun to load. */
+const AFTER_MOVE_MS = MAX_UNREACHED_MS + 1_000;
 const RETRY_MS = 5_000;
 /** A server has a new identity after each restart. */
 const MAX_SERVERS = 256;
@@ -16,6 +23,8 @@ export class KnownServers {
   readonly #followed = new Map<string, 'primary' | 'replica'>();
   /** It runs while connections keep leading to a server that is not followed. */
   #refusal: { readonly sinceMs: number; readonly timer: { cancel(): void } } | undefined;
+  /** True between the two resets that follow a move. */
+  #isMoving = false;
 
   constructor(services: () => FollowerServices) {
     this.#services = services;
@@ -53,6 +62,31 @@ export class KnownServers {
   /** Returns the identity of the primary whose rows a followed server has, so that its standbys share results with it. */
   primaryOf(server: string): string {
     return this.#followed.get(server) === 'replica' ? this.#services().primary : server;
+  }
+
+  /**
+   * Invalidates all values if a pooler has moved a pool from a followed server to another one. Until the pool notices that, it stores
+   * the other server's rows as if they were followed. They would outlast the move, and reach other pools too.
+   *
+   * @param reached The servers that the pool has reached, including `server`. They are forgotten once the move has been dealt with.
+   */
+  async checkMove(server: string, reached: Map<string, unknown>): Promise<void> {
+    // If the followed server cannot be asked, the pool's next question tries again.
+    if ((await Promise.resolve(this.isFollowed(server)).catch(() => true)) || this.#isMoving) return;
+    if (![...reached.keys()].some((one) => this.#followed.has(one))) return;
+    reached.clear();
+    this.#isMoving = true;
+    await this.#reset();
+    await pause(this.#services().time, AFTER_MOVE_MS, false);
+    this.#isMoving = false;
+    await this.#reset();
+  }
+
+  /** The cache retries a delete that fails. Unless this process is the reader, `invalidate` leaves the results that are in memory. */
+  async #reset(): Promise<void> {
+    const services = this.#services();
+    await invalidate(services, [{ scope: ALL, cause: 'pooler' }]).catch(() => {});
+    void services.channel.dropEverywhere();
   }
 
   async #compare(server: string): Promise<boolean> {
