@@ -82,10 +82,11 @@ export class KnownServers {
     await this.#reset();
   }
 
-  /** The cache retries a delete that fails. Unless this process is the reader, `invalidate` leaves the results that are in memory. */
   async #reset(): Promise<void> {
     const services = this.#services();
+    // Ignore a failure, because the cache retries the delete by itself.
     await invalidate(services, [{ scope: ALL, cause: 'pooler' }]).catch(() => {});
+    // Drop the results in memory too. `invalidate` does that only if this process is the reader.
     void services.channel.dropEverywhere();
   }
 
