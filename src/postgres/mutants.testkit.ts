@@ -66,7 +66,6 @@ export const mutants = {
   ),
   omitsDepartures: withoutDeleting('101:-'),
   omitsArrivals: withoutDeleting('101:+'),
-  ignoresEarlierVersions: override(CatalogKeeper, 'noteGeneration', () => () => false),
   /** Rule 4 */
   spellsWithString: override(Table, 'keyTypeOf', () => () => 'text'),
   /** Rule 5 */

@@ -5,17 +5,16 @@ import { deflateSync, inflateSync } from 'node:zlib';
 import pg from 'pg';
 import { test, vi } from 'vitest';
 import { watch } from '../client/cache-world.testkit.js';
-import { Catalog, fingerprintOf, type Generation } from './catalog/catalog.pure.js';
+import { engineOf } from '../client/internals.testkit.js';
+import { Catalog } from './catalog/catalog.pure.js';
 import { SharedCatalog } from './coordination/shared-catalog.js';
 import { type Announcement, RIVAL_MS, SharedKeys } from './coordination/shared-keys.js';
-import type { LogMessage } from './database/log-messages.pure.js';
 import { Changes, MAX_TAGS } from './log/changes.pure.js';
 import { type MutantName, mutants } from './mutants.testkit.js';
 import { MAX_LAG_MS, PostgresWorld, SimulatedProcess } from './postgres-world.testkit.js';
 import { Reaches } from './queries/reaches.js';
 import { SimulatedPostgres, SimulatedTable } from './simulated-postgres.testkit.js';
 import { DOZE_MS } from './trust/marks.js';
-import { formatMark } from './trust/trust.pure.js';
 
 const tested = new Set<string>();
 
@@ -169,43 +168,6 @@ testRule(
     assert.equal(await queriesOf(world, () => app.user()), 0);
   },
 );
-
-for (const [process, generation] of [
-  ['earlier', 1],
-  ['2_earlier', 2],
-] as const)
-  testRule(
-    'ignoresEarlierVersions',
-    `the catalog has the generation ${generation} while a version that knows no later one sends marks, also after a takeover`,
-    async (world, db) => {
-      db.users.indexed = ['id', 'team'];
-      const [reader, spare] = await world.start(2);
-      const assertGeneration = async (expected: Generation) => {
-        const { fingerprint } = JSON.parse((await spare.cache.get('nuthatch:pg1-catalog')) as string);
-        assert.equal(fingerprint, fingerprintOf(db.catalog(), expected));
-      };
-      /** The tags of the value differ between the generations, so it must be loaded again after each change of those. */
-      const assertJoins = async (id: number, members: number[]) => {
-        db.begin().write(db.users, id, 2).commit();
-        await world.pass(100);
-        assert.deepEqual(await world.finish(spare.members(2)), members);
-      };
-      const mark = db.log.flatMap(({ messages }) => messages).findLast(({ kind }) => kind === 'message');
-      await assertJoins(3, [3]);
-      const earlier = db.begin();
-      earlier.messages.push({ ...mark, content: `${process} 1` } as LogMessage);
-      earlier.commit();
-      await world.pass(100);
-      await assertGeneration(generation);
-      await assertJoins(4, [3, 4]);
-      reader.kill();
-      await world.pass(10_000);
-      await assertGeneration(generation);
-      await world.pass(10_000);
-      await assertGeneration(3);
-      await assertJoins(5, [3, 4, 5]);
-    },
-  );
 
 testRule('spellsWithString', 'a value is spelled as PostgreSQL does', async (world, db) => {
   const [app] = await world.start(1);
@@ -484,13 +446,12 @@ testRule('collectsWithoutLimit', 'too many tags reset the table that has the mos
 
 testRule(
   'nestsWithoutBarriers',
-  'while the reader is of an earlier version, the reads in a loader load again, and pass on their dependencies',
+  'if the user of the cache may not use barriers, the reads in a loader load again, and pass on their dependencies',
   async (world, db) => {
     const [app] = await world.start(1);
-    const announced = JSON.parse((await app.cache.get('nuthatch:pg1-catalog')) as string);
     const page = () => app.followed.getOrLoad('page', () => app.user(), { dependsOn: { teams: true } });
     await world.finish(app.user(), 10);
-    await app.cache.set('nuthatch:pg1-catalog', JSON.stringify({ ...announced, raisesBarriers: undefined }));
+    vi.spyOn(engineOf(app.cache), 'barrierAge').mockImplementation(async () => 'unsupported');
     assert.equal(await queriesOf(world, page), 1);
     db.begin().write(db.users, 2).commit();
     await world.pass(1_500);
@@ -1182,16 +1143,6 @@ testRule('takesNamesOfAnyDatabase', 'a copy of the database has its own map of n
   await assertGetNames(world, await world.start(1));
   world.addresses.primary = db.fork('standby');
   await assertGetNames(world, await world.start(1));
-});
-
-test('a reader of an earlier version finds exactly one message in each mark', () => {
-  for (const maxCheckAgeMs of [0, 1_000])
-    assert.deepEqual(
-      formatMark({ process: 'id-t', number: 7, maxCheckAgeMs }).filter((text) =>
-        /^([\w-]{1,40}) (\d{1,15})$/.test(text),
-      ),
-      ['id-t 7'],
-    );
 });
 
 test('every mutant has a scenario', () => {

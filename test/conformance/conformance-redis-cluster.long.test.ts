@@ -14,10 +14,3 @@ for (const program of ['redis-server', ...(isFullRun ? ['valkey-server'] : []), 
   const skip = program === 'redis-server' && missingRedis('6.2');
   testEngine(`a cluster of ${program}`, () => startRedisClusterWorld(program), traits, skip);
 }
-
-testEngine(
-  'the deprecated ClusterEngine over redis-server',
-  () => startRedisClusterWorld('redis-server', 'deprecated'),
-  { ...traits, isDeprecated: true },
-  missingRedis('6.2'),
-);

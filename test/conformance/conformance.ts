@@ -34,8 +34,7 @@ export function testEngine(
     afterAll(async () => {
       await world.stop();
     });
-    const parts = [leases, fences, invalidations, values, counters, tags, connectionFailures];
-    if (!traits.isDeprecated) parts.push(failedLoads);
+    const parts = [leases, fences, invalidations, values, counters, tags, connectionFailures, failedLoads];
     if (traits.tracks) parts.push(tracking, hotKeys);
     for (const cases of parts) {
       for (const [title, body] of Object.entries<Cases[string]>(cases)) {

@@ -1,4 +1,4 @@
-/** What a failed load leaves behind. The interface of the deprecated engines has no way to express these cases. */
+/** What a failed load leaves behind. */
 import assert from 'node:assert/strict';
 import type { Cases } from './conformance.js';
 import { newTag } from './tags.js';

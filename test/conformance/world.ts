@@ -52,8 +52,6 @@ export interface EngineTraits {
   readonly readsPlainly: boolean;
   /** True if the engine can report changed keys to a near cache. */
   readonly tracks: boolean;
-  /** True if the calls pass through the interface of the deprecated engines. */
-  readonly isDeprecated?: boolean;
 }
 
 interface Told {

@@ -103,9 +103,6 @@ async function startInstance(t: TestContext, shop: Shop, options: CacheOptions) 
     followed,
     pool,
     count: async (): Promise<number> => (await pool.query(COUNT, [1])).rows[0].count,
-    stats: () => ({
-      servedFromMemory: 0,
-      ...(followed.stats().cachedQueries ?? assert.fail('The pool has no cache.')),
-    }),
+    stats: () => followed.stats().cachedQueries ?? assert.fail('The pool has no cache.'),
   };
 }

@@ -81,9 +81,6 @@ const draining = changed(topology, {
   reason: '',
 });
 const outOfSync = withFirstShard({ replicas: [{ ...topology.shards[0].replicas[0], isInSync: false }] });
-const olderRelease = (_: TopologyNode, i: number) => (i === 5 ? { incarnation: '1-0000000a' } : {});
-const olderNodes = withNodes(olderRelease).nodes;
-const older = topologyOf({ shards: 3, replicas: 1, nodes: olderNodes });
 
 /** A state in which the doctor finds each kind, followed by the other alerts that are right to fire in that state. */
 const scenes: Partial<Record<FindingKind, readonly [State, ...string[]]>> = {
@@ -134,7 +131,6 @@ const scenes: Partial<Record<FindingKind, readonly [State, ...string[]]>> = {
   'clocks-differ': [{ skewMs: { 2: 1500 } }],
   'eviction-differs': [{ has: { 1: { eviction: 'volatile-lru' } } }],
   'versions-differ': [{ says: { 1: { nuthatch: '0.0.1' } } }],
-  'older-release': [{ topology: older }],
   'voters-changing': [{ topology: withVoters(5, 3) }],
   'topology-not-committed': [{ says: { 1: { acceptedVersion: 2 } } }],
   'topology-behind': [{ topology: { ...topology, version: 2 }, says: { 6: { version: 1 } } }],

@@ -27,10 +27,7 @@ import { startServer } from './shop.js';
 import { USER } from './tracked-shop.js';
 
 const RENAME = 'UPDATE users SET name = $1 WHERE id = $2';
-const statsOf = (followed: FollowedCache) => ({
-  servedFromMemory: 0,
-  ...(followed.stats().cachedQueries ?? assert.fail('No pool caches.')),
-});
+const statsOf = (followed: FollowedCache) => followed.stats().cachedQueries ?? assert.fail('No pool caches.');
 
 /** Repeats a query until an instance answers it from its memory. */
 function keep(

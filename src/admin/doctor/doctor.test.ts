@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'vitest';
-import { TARGET_TOO_OLD } from '../../cluster/index.js';
 import { newIncarnation, type Topology, type TopologyNode } from '../../topology/index.js';
 import type { FailureKind } from '../connection/node-errors.js';
 import { summarize } from '../view/cluster-summary.js';
@@ -39,39 +38,6 @@ const primaries = (more: Partial<Topology['shards'][number]>): Topology => ({
 describe('the doctor', () => {
   it('finds nothing in a healthy cluster', () => {
     assert.deepEqual(found(topology, nodes), []);
-  });
-
-  it('explains that a replica of the previous release cannot copy collections', () => {
-    const [replica] = topology.shards[0].replicas;
-    const adviceFor = (incarnation: string): string => {
-      const all = nodes.map((node) => (node.node === replica.node ? { ...node, incarnation } : node));
-      const behind = primaries({ replicas: [{ ...replica, incarnation, isInSync: false }] });
-      return adviceOn(viewOf({ ...behind, nodes: all }, all), 'replica-missing');
-    };
-    assert.match(
-      adviceFor('2-0000000a01'),
-      /older release on (\S+) .* sorted sets.* upgrade \1\. Otherwise, wait for \1/,
-    );
-    assert.doesNotMatch(adviceFor(replica.incarnation), /older release/);
-  });
-
-  it('names the primary that holds up a move because it cannot store collections', () => {
-    const { slots } = topologyOf({ shards: 1, replicas: 1, nodes });
-    const move = {
-      source: 1,
-      target: 2,
-      slots: 1,
-      phase: 'waiting',
-      reason: TARGET_TOO_OLD,
-      progress: 0,
-      copiedBytes: 0,
-    } as const;
-    const source = 1 + nodes.findIndex(({ node }) => node === topology.shards[0].primary?.node);
-    const view = viewOf({ ...topology, slots }, nodes, { says: { [source]: { move } } });
-    assert.match(
-      adviceOn(view, 'resize-held-up'),
-      /because (\S+), the primary of shard 2, runs an older .* Upgrade \1,/,
-    );
   });
 
   it('names the target that holds up a move because it lacks the memory for keys without a TTL', () => {
@@ -190,27 +156,6 @@ describe('the doctor', () => {
         'most voters cannot reach 10.0.0.6:6379',
       ]);
     }
-  });
-
-  const newerFields = ['acl_list_allowed', 'refused_writes_out_of_memory', 'scan_allowed'];
-  it.each(newerFields)('names the nodes that lack %s, although all report the same version', (field) => {
-    const withEarlier = (count: number): string[] => {
-      const reports = viewOf(topology, nodes).nodes.map((report, i) => {
-        const infoFields = new Map(['nuthatch_version', ...newerFields].map((name) => [name, '0']));
-        if (i < count) infoFields.delete(field);
-        return { ...report, infoFields };
-      });
-      const view = { topology, nodes: reports };
-      return examine(view, summarize(view)).map(({ what }) => what);
-    };
-    assert.deepEqual([0, 1, 6].map(withEarlier), [
-      [],
-      ['10.0.0.1:6379 runs an earlier build of Nuthatch than the other nodes'],
-      [],
-    ]);
-    assert.deepEqual(found(topology, nodes, { says: { 2: { features: ['slot-moves', 'exit-notices'] } } }), [
-      'risky 10.0.0.2:6379 runs an earlier build of Nuthatch than the other nodes',
-    ]);
   });
 
   it('advises the previous release, and no restart of other nodes, if an upgrade has skipped that release', () => {
@@ -394,13 +339,6 @@ describe('the doctor', () => {
       remedies([1, 1, 1, 2, 2, 3]),
       /3 of 5 voters share the host .* chooses other voters by itself/,
     );
-  });
-
-  it('reports a node of an older release, although its version number is the same', () => {
-    const mixed = nodes.with(1, { ...nodes[1], incarnation: '1-0000000a' });
-    assert.deepEqual(found(topologyOf({ shards: 3, replicas: 1, nodes: mixed }), mixed), [
-      'risky 10.0.0.2:6379 runs an older release of Nuthatch, which cannot move slots',
-    ]);
   });
 
   it('counts the host of a witness when it checks how the voters are spread', () => {

@@ -6,7 +6,7 @@ import type { EntryWithEvent, StatusWithEvents } from '../../server/index.js';
 import {
   describeTopologyEvent,
   encodeTopology,
-  featuresOf,
+  FEATURES,
   firstTopology,
   isRefusal,
   isResizing,
@@ -69,7 +69,7 @@ export function wellStatus(node: TopologyNode, topology: Topology | undefined): 
     address: `${node.host}:${node.port}`,
     machinePorts: [],
     nuthatch: '0.1.0',
-    features: featuresOf(node),
+    features: FEATURES,
     zone: node.zone,
     holdsData: node.holdsData,
     ...(topology && { clusterId: topology.clusterId }),

@@ -132,8 +132,6 @@ describe('the plan of a resize', () => {
     assert.match(text, /shard 1 -> shard 4 {2}1,\d+ slots, about \S+ keys \(1\d\.\d MB\)\n +\d+-\d+/);
     assert.match(text, /4,096 slots \(25\.0%\) will move\. They hold about 46\.1k keys \(45\.0 MB\)\./);
     assert.match(text, /These keys are copied\./);
-    const mixed = planText({ ...plan, nodesDroppingTags: ['10.0.0.2:6379'] }, 400, plain);
-    assert.match(mixed, /values with tags, which are dropped because 10\.0\.0\.2:6379 runs an older release/);
     const cold = accepted(three, { ...add(), copiesKeys: false });
     assert.match(planText(cold, 200, plain), /dropped, not copied, because of --no-copy/);
   });

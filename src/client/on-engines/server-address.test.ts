@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
+import { Connection } from '../../engines/connection/connection.js';
 import { eventually, FakeServer } from '../../engines/connection/fake-server.testkit.js';
 import { serverAt } from '../../engines/connection/server-address.js';
-import { type CacheConnection, Connection, createCache } from '../index.js';
+import { type CacheConnection, createCache } from '../index.js';
 
 /** Returns the first command that the client sends to a Sentinel, including any credentials. */
 async function greetingTo(url: string, connection: CacheConnection): Promise<string[]> {

@@ -11,7 +11,6 @@ import {
   isSameLife,
   lifeNumber,
   lifeOf,
-  mayRefuseKeys,
   type NodeId,
   newIncarnation,
   nextShardId,
@@ -36,8 +35,6 @@ export class MachineCluster {
   readonly dead = new Map<NodeId, number>();
   /** What the planner is told about the age of the topology and of the voters, in ms. */
   calmMs = 0;
-  /** If this is set, a node that has been rolled back never gets in sync. */
-  hasCollections = false;
   /** The changes so far, such as 'add-replica 1 c2'. */
   readonly log: string[] = [];
   readonly #counts = new Map<string, number>();
@@ -115,10 +112,7 @@ export class MachineCluster {
   /** Returns the changes of the in-sync sets that the primaries would propose: one for each shard at most. */
   syncChanges(): TopologyChange[] {
     return this.topology.shards.flatMap(({ id, epoch, syncVersion, primary, replicas }): TopologyChange[] => {
-      const replica = replicas.find(
-        (one) =>
-          one.isInSync !== (this.isAlive(one.node) && !(this.hasCollections && mayRefuseKeys(one, primary))),
-      );
+      const replica = replicas.find((one) => one.isInSync !== this.isAlive(one.node));
       if (replica === undefined || primary === undefined || !this.isAlive(primary.node)) return [];
       const change = { shard: id, epoch, replica: lifeOf(replica), reason: '' };
       return [
@@ -145,10 +139,9 @@ export class MachineCluster {
     return this;
   }
 
-  restart(id: NodeId, release: 'current' | 'previous' = 'current'): this {
+  restart(id: NodeId): this {
     const former = this.topology.nodes.find(({ node }) => node === id) as TopologyNode;
-    const current = newIncarnation(lifeNumber(former.incarnation) + 1, 0);
-    const node = { ...former, incarnation: release === 'current' ? current : `${current.slice(0, -2)}01` };
+    const node = { ...former, incarnation: newIncarnation(lifeNumber(former.incarnation) + 1, 0) };
     this.dead.delete(id);
     this.apply({ kind: 'node-returned', former: lifeOf(former), node, reason: '' });
     return this;

@@ -158,30 +158,3 @@ test('after a shard is removed, any one machine can be retired', () => {
       assert.match(shard, new RegExp(`^([^${retired}])(?!\\1)[^${retired}]$`), cluster.placement);
   }
 });
-
-test('nodes of the previous release are the last choice for replicas, relocations and new shards', () => {
-  assert.equal(new MachineCluster('AB', 'C').restart('b1', 'previous').settle().placement, 'AC');
-  for (const older of ['d1', 'd2', 'd3']) {
-    const cluster = new MachineCluster('AB BC CA', 'DDD').restart(older, 'previous').addShards(1).settle();
-    assert.equal(cluster.placement, 'AD BC CA DB');
-    assert.ok(!JSON.stringify(cluster.topology.shards).includes(older), older);
-  }
-});
-
-test('replicas that cannot store the collections of their shard give way to nodes that join', () => {
-  for (const [shard, joining] of ['AB C', 'AB B', 'AA A', 'ABC DE', 'ABC BC'].map((text) =>
-    text.split(' '),
-  )) {
-    const cluster = new MachineCluster(shard);
-    cluster.hasCollections = true;
-    for (const { node } of cluster.topology.shards[0].replicas) cluster.restart(node, 'previous');
-    assert.equal(cluster.settle().placement, shard);
-    assert.equal(cluster.join(joining).settle().placement, `A${joining}`);
-    assert.ok(cluster.topology.shards[0].replicas.every(({ isInSync }) => isInSync));
-  }
-});
-
-test("a replica of the previous release stays if it is in sync, or if the only spare is on its primary's machine", () => {
-  const cluster = new MachineCluster('AB', 'A').restart('b1', 'previous').settle().join('C').settle();
-  assert.deepEqual(cluster.log, ['add-replica 1 b1']);
-});

@@ -13,7 +13,6 @@ test('the source reads no more keys while the target is late, although the windo
     id,
     move: { source: 1, target: 2, ranges: [{ first: 0, last: 9 }] },
     copiesKeys: true,
-    copiesTags: true,
     targetPrimary: { node: 'n2', incarnation: '1-a' },
     targetEpoch: 1,
     pauseFromMs: 0,

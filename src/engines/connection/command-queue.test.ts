@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
 import { CommandQueue, MAX_BYTES, MAX_COMMANDS, type QueuedCommand } from './command-queue.js';
-import { queueWhenFull, sendUnanswered } from './connection.js';
 import type { ConnectionOptions } from './connection-options.js';
 import { DeadlineClock } from './deadline-clock.js';
 import { eventually, ManualTime } from './fake-server.testkit.js';
@@ -13,7 +12,7 @@ const large = (name: string): string[] => [name, 'x'.repeat(600)];
 
 function withQueue(options: ConnectionOptions, body: Parameters<typeof withReady>[1]): Promise<void> {
   return withReady({ deadlineMs: 200, maxPendingBytes: 1_024, maxSilenceMs: 60_000, ...options }, (stage) => {
-    queueWhenFull(stage.connection);
+    stage.connection.queueWhenFull();
     return body(stage);
   });
 }
@@ -27,7 +26,7 @@ test('commands wait for room, and none overtakes another', async () => {
     args[1] = 'changed too late';
     const tooLarge = assert.rejects(connection.call(['SET', 'c', 'x'.repeat(2_000)]), code('TOO_LARGE'));
     calls.push(connection.call(['GET', 'd']), connection.call(['GET', 'e']));
-    sendUnanswered(connection, ['LEASE.PUSHES', 1]);
+    connection.sendUnanswered(['LEASE.PUSHES', 1]);
     const next = async () => (await peer.request()).slice(0, 2).join(' ');
 
     assert.equal(await next(), 'SET a');

@@ -49,7 +49,13 @@ class World extends CacheWorld {
           problems: state.problems,
         },
         ...{ changedRows: 0, resets: 0, untrustedReads: 0, ownStatements: state.ownStatements },
-        cachedQueries: { ...statements.counts(), reloads: {}, unconfirmedWrites: 0 },
+        cachedQueries: {
+          ...statements.counts(),
+          servedFromMemory: 0,
+          channel: 'absent',
+          reloads: {},
+          unconfirmedWrites: 0,
+        },
       },
     }));
     const use = (text: string, outcome: 'served' | 'missed', count = 1): void => {

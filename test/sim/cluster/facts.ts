@@ -80,7 +80,6 @@ export type ClusterFact =
       readonly cause?: MoveCause;
       readonly monotonicMs: number;
     }
-  | { readonly kind: 'runs-older-release'; readonly life: NodeLife }
   /** A flush, the delete of a tag, or a move that does not copy them removes these values. */
   | { readonly kind: 'drops'; readonly keys: readonly string[] }
   /** A client deletes or expires a tag on this primary, or the primary evicts it. */

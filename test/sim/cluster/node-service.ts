@@ -71,8 +71,6 @@ export interface ServiceParts {
   readonly store: MapStore;
   /** Whether keys can become hot in this run. */
   readonly hasHotKeys: boolean;
-  /** A node of an older release takes no part in moves. */
-  readonly isOlder: boolean;
   readonly resize: ResizeShape | undefined;
 }
 
@@ -100,8 +98,7 @@ type KeyQuestion = Exclude<
 >;
 
 export class NodeService {
-  /** This is undefined on a node of an older release. */
-  readonly moves: NodeMoves | undefined;
+  readonly moves: NodeMoves;
   readonly #parts: ServiceParts;
   readonly #loadLeases: NodeLoadLeases;
   readonly #replicaReads: ReplicaReads;
@@ -128,7 +125,6 @@ export class NodeService {
     this.#tracking = new NodeTracking(life, clocks);
     this.#replicaReads = new ReplicaReads(parts.copy, store, (key) => this.#isHere(key));
     if (parts.hasHotKeys) this.#hotKeys = new NodeHotKeys(life);
-    if (parts.isOlder) return;
     this.moves = new NodeMoves(parts, {
       conditions: (step) => ({
         isActive: !this.isHandingOver && this.holdsLease(step),
@@ -149,7 +145,7 @@ export class NodeService {
     const { copy } = this.#parts;
     const { role, shard } = copy;
     this.#loadLeases.serve(role === 'primary' ? shard : undefined, step);
-    this.moves?.learn(topology, step);
+    this.moves.learn(topology, step);
     if (role === 'primary' && shard !== undefined) {
       if (shard.id !== this.#served?.id || shard.epoch !== this.#served.epoch) {
         this.#served = shard;
@@ -160,7 +156,7 @@ export class NodeService {
         this.#isAuditDue = true;
         this.#audit(step);
         this.awaitSourceLeases(step);
-        this.moves?.gained(before, shard, step);
+        this.moves.gained(before, shard, step);
       }
     }
     this.#audit(step);
@@ -175,7 +171,7 @@ export class NodeService {
     this.#audit(step);
     this.#continueHandOver(step);
     this.answerWaiting(step);
-    this.moves?.tick(step);
+    this.moves.tick(step);
   }
 
   /** Sends held replies and executes postponed writes, as far as the replicas have caught up. */
@@ -207,7 +203,7 @@ export class NodeService {
       return;
     }
     if (question.kind === 'client/resize') {
-      this.moves?.resize(question, step);
+      this.moves.resize(question, step);
       return;
     }
     if (question.kind === 'client/topology') {
@@ -375,8 +371,8 @@ export class NodeService {
     if (question.kind === 'client/scan') {
       if (!this.holdsLease(step) && this.isTooStale(copy.staleMs(step.clocks)))
         return { kind: 'client/down', id };
-      if (this.moves?.pausesWrites === true) return { kind: 'client/down', id };
-      this.moves?.scanned();
+      if (this.moves.pausesWrites) return { kind: 'client/down', id };
+      this.moves.scanned();
       const listed = store.keys().filter((key) => key > question.after && this.isListed(key));
       const keys = listed.sort().slice(0, SCANNED_KEYS);
       step.report({ kind: 'listed', shard: shard.id, version, keys });
@@ -389,7 +385,7 @@ export class NodeService {
       question.kind === 'client/barrier'
         ? this.#deleteNothing(ALL_KEYS, shard, step)
         : this.#dropMany(write, step);
-    if (change !== undefined) this.moves?.tagChanged(change, step);
+    if (change !== undefined) this.moves.tagChanged(change, step);
     const answer = { kind: 'client/shard-done', id, version, keys: [] } as const;
     return this.#answerOrHold({ client, id, answer, ...done }, 'invalidation', false, step);
   }
@@ -402,7 +398,7 @@ export class NodeService {
     step.report({ kind: 'drops', keys });
     const done = this.#execute(write, step);
     for (const one of keys) this.#tracking.changed(one, step);
-    if (key === ALL_KEYS) this.moves?.flushed(step);
+    if (key === ALL_KEYS) this.moves.flushed(step);
     return done;
   }
 
@@ -542,7 +538,7 @@ export class NodeService {
     const { store, copy } = this.#parts;
     const { id, epoch } = copy.shard as Shard;
     store.do(write);
-    this.moves?.wrote(write);
+    this.moves.wrote(write);
     const of = { shard: id, epoch, offset: copy.append(write) };
     const members = store.entryOf(write.key)?.members;
     step.report({
@@ -578,7 +574,7 @@ export class NodeService {
   }
 
   #takesWrites({ clocks }: ServiceStep): boolean {
-    const isPaused = this.#handOver !== undefined || this.moves?.pausesWrites === true;
+    const isPaused = this.#handOver !== undefined || this.moves.pausesWrites;
     return !isPaused && this.#parts.copy.mayWrite(clocks);
   }
 

@@ -21,7 +21,6 @@ import {
   isRefusal,
   lifeNumber,
   type NodeId,
-  newIncarnation,
   type Topology,
   type TopologyNode,
   topologyDefaults,
@@ -82,7 +81,7 @@ const FORGET_AFTER_MS = 4_000;
 
 type ClusterEffects = Effects<Envelope, AgentState, ClusterFact>;
 
-/** The agents of earlier releases work with nodes of any age. */
+/** A node that is too old does not know that, and tries to work with all others. */
 class EarlierAgent extends ClusterAgent {
   protected override worksWith(): boolean {
     return true;
@@ -123,14 +122,9 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
     effects: ClusterEffects,
   ) {
     const { id, disk, clocks, random } = host;
-    const olderNodes = shape.resize?.olderNodes ?? [];
-    const life = lifeNumber(host.incarnation);
-    const isOlder = (life === 1 && olderNodes.includes(id)) || (life === 2 && shape.downgraded === id);
-    // The last two digits announce the features. Recoveries and moves of tags need a higher level than the world provides.
-    const isPrevious = olderNodes.length > 0 || (shape.resize?.previousNode === id && life % 2 === 1);
-    const isCurrent = shape.recovery !== undefined || (shape.resize !== undefined && !isPrevious);
-    const level = (isCurrent ? newIncarnation(1, 0) : host.incarnation).slice(-2);
-    const incarnation = host.incarnation.slice(0, -2) + (this.announcesFeatures(isOlder) ? level : '');
+    const isTooOld = lifeNumber(host.incarnation) === 2 && shape.downgraded === id;
+    // The last two digits announce the level.
+    const incarnation = isTooOld ? `${host.incarnation.slice(0, -2)}01` : host.incarnation;
     this.#shape = shape;
     this.#nodes = nodes;
     this.#leaseMs = leaseMs;
@@ -142,7 +136,6 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
     const address = machineAddressOf(id, machines) ?? { host: place, busPort: BUS_PORT };
     this.#self = { node: id, incarnation, ...address, port: 1, zone, holdsData: true };
     this.#balancer = new PrimaryBalancer(this.#self, BALANCE);
-    if (isOlder) effects.report({ kind: 'runs-older-release', life: { node: id, incarnation } });
     const saved = disk.kind === 'kept' ? disk.state : undefined;
     this.#voter = new VoterFacts(saved, effects);
     const seeds = nodes
@@ -150,8 +143,7 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
       .map(({ host, busPort }) => `${host}:${busPort}`);
     const forgetAfterMs = shape.forgets ? FORGET_AFTER_MS : Number.POSITIVE_INFINITY;
     const plan = { ...PLAN, forgetAfterMs };
-    // An older node takes part in a resize only if the others run the previous release.
-    const Agent = isOlder || olderNodes.length > 0 ? EarlierAgent : ClusterAgent;
+    const Agent = isTooOld ? EarlierAgent : ClusterAgent;
     this.#agent = new Agent({ self: this.#self, saved, random, seeds, plan }, clocks);
     this.#store = new MapStore(`${id} ${incarnation}`);
     this.#copy = new ShardCopy({
@@ -170,7 +162,6 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
         copy: this.#copy,
         store: this.#store,
         hasHotKeys: shape.hasHotKeys,
-        isOlder,
         resize: shape.resize,
       },
       clocks,
@@ -237,9 +228,9 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
       this.#reportHas(before, effects);
       const step = this.#step(clocks, effects);
       this.#service.answerWaiting(step);
-      this.#service.moves?.confirmed(step);
+      this.#service.moves.confirmed(step);
     } else if (body.kind === 'move/bundle') {
-      this.#service.moves?.receive(sender, body, this.#step(clocks, effects));
+      this.#service.moves.receive(sender, body, this.#step(clocks, effects));
     } else if (!isAnswer(body)) {
       reportHeard(from, body, this.#self, effects);
       this.#agent.receive(sender, cluster, body, clocks, this.#agentOutbox(effects));
@@ -256,11 +247,6 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
   persistFailed(number: number, clocks: HostClocks, effects: ClusterEffects): void {
     effects.report({ kind: 'not-kept' });
     this.#agent.persistFailed(number, clocks, this.#agentOutbox(effects));
-  }
-
-  /** A mutant lets an older release pass as this one, which disables every check of the features. */
-  protected announcesFeatures(isOlder: boolean): boolean {
-    return !isOlder;
   }
 
   #tickCopy(clocks: HostClocks, effects: ClusterEffects): void {
@@ -350,7 +336,7 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
       for (const mark of this.#shape.resize?.log.marksFor(topology) ?? []) effects.mark(mark);
     }
     if (this.#hungAtMs !== undefined || this.#news.length === 0) return;
-    if (clocks.monotonicMs < (this.#service.moves?.learnsFromMs ?? Number.NEGATIVE_INFINITY)) return;
+    if (clocks.monotonicMs < this.#service.moves.learnsFromMs) return;
     const news = this.#news;
     this.#news = [];
     for (const one of news) this.#tell(one, clocks, effects);

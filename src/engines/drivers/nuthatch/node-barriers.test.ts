@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'vitest';
 import { Connection } from '../../connection/connection.js';
-import { FakeServer, ManualTime } from '../../connection/fake-server.testkit.js';
+import { FakeServer } from '../../connection/fake-server.testkit.js';
 import { NodeBarriers } from './node-barriers.js';
 
 /** Connects to a fake node, which answers the first question for barriers with an error. */
@@ -12,7 +12,7 @@ async function refusedWith(t: TestContext, error: string) {
     connection.close();
     return server.stop();
   });
-  const barriers = new NodeBarriers(connection, new ManualTime(), false);
+  const barriers = new NodeBarriers(connection, false);
   const ask = () => barriers.ageOf('key', '', 60_000);
   const ready = connection.ready();
   const peer = await server.peer();
@@ -22,22 +22,11 @@ async function refusedWith(t: TestContext, error: string) {
   await peer.request();
   peer.write(`-${error}\r\n`);
   assert.equal(await age, 'unsupported');
-  return { server, connection, peer, ask };
+  return { peer, ask };
 }
 
 test('barriers are used again as soon as the ACL allows them', async (t) => {
   const { peer, ask } = await refusedWith(t, 'NOPERM no permissions');
   void peer.request().then(() => peer.write(':7\r\n'));
-  assert.equal(await ask(), 7);
-});
-
-test('a node without barriers is asked again only after a reconnect, because it may have been upgraded', async (t) => {
-  const { server, connection, peer, ask } = await refusedWith(t, "ERR unknown command 'LEASE.BARRIERAGE'");
-  assert.equal(await ask(), 'unsupported');
-  peer.socket.destroy();
-  const upgraded = await server.peer();
-  await upgraded.greet();
-  await connection.ready();
-  void upgraded.request().then(() => upgraded.write(':7\r\n'));
   assert.equal(await ask(), 7);
 });

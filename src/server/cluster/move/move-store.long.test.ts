@@ -6,7 +6,7 @@ import { Block, SLOT_COUNT, textSlot } from '../../../base/index.js';
 import type { SlotExport, SlotImport, TagChangeKind } from '../../../cluster/index.js';
 import { allKeysPolicies } from '../../../store/index.js';
 import { verifyStore } from '../../../store/store-checks.testkit.js';
-import { hasFeature, newIncarnation, type SlotSpan } from '../../../topology/index.js';
+import type { SlotSpan } from '../../../topology/index.js';
 import { anyCommand } from '../../commands/any-command.testkit.js';
 import { DirectClient, encodeAll } from '../../dispatch/direct-client.testkit.js';
 import type { NodeRuntime } from '../../node-runtime.js';
@@ -65,12 +65,9 @@ class Copy {
   readonly #export: SlotExport<EffectGroup>;
   readonly #import: SlotImport<EffectGroup>;
 
-  constructor(source: Shard, target: Shard, ranges: readonly SlotSpan[], incarnation = newIncarnation(1, 1)) {
-    const life = { node: 'target', incarnation };
+  constructor(source: Shard, target: Shard, ranges: readonly SlotSpan[]) {
     this.#source = source;
     this.#export = source.moves.beginExport(ranges, {
-      target: life,
-      copiesTags: hasFeature(life, 'tag-moves'),
       send: (write) => this.#import.apply([write]),
     });
     this.#import = target.moves.beginImport(ranges);
@@ -153,16 +150,6 @@ test('the target gets the members of collections, whatever happens before and af
     assertSame(target.replica.store, target.node.store, 'the replica of the target');
   });
   fc.assert(property, { numRuns: 60 });
-});
-
-test('a key whose TTL is extended survives, although a target of c5907260 has already removed its copy', () => {
-  const [source, target] = [new Shard(), new Shard()];
-  source.run(['SET', 'session', 'v', 'PX', '1'], fill('tagged', 'v', 'PX', '1', 'TAGS', '1', 'tag'));
-  new Copy(source, target, ALL_SLOTS, '1-0000000101').walk();
-  target.run(['DEL', 'session']);
-  source.run(['PEXPIRE', 'session', '900'], ['PEXPIRE', 'tagged', '900']);
-  assert.equal(target.run(['GET', 'session'], ['PTTL', 'session']), '$1\r\nv\r\n:900\r\n');
-  assert.deepEqual(target.keys(), ['session']);
 });
 
 const MEMBERS = Array.from({ length: 1_000 }, (_, i) => `member:${i}`);
@@ -413,15 +400,6 @@ test('a value with tags counts as evicted if it does not fit, but not if a value
   assert.equal(target.node.store.stats.evicted, 0);
   source.run(fill('large', 'v'.repeat(MEMORY_BYTES), 'TAGS', '1', 't'));
   assert.equal(target.node.store.stats.evicted, 1);
-});
-
-test('c5907260 gets no values with tags, and a write with tags deletes the copy of the previous value', () => {
-  const [source, target] = [new Shard(), new Shard()];
-  source.run(fill('tagged', 'v', 'TAGS', '1', 'tag'), fill('plain', 'v'), fill('later', 'old'));
-  new Copy(source, target, ALL_SLOTS, '1-0000000101').walk();
-  assert.deepEqual(target.keys().sort(), ['later', 'plain']);
-  source.run(fill('later', 'new', 'TAGS', '1', 'other'), ['LEASE.EXPIRETAG', 'tag']);
-  assert.deepEqual(target.keys(), ['plain']);
 });
 
 test("the target's own tags survive whatever happens to the same names at the source", () => {

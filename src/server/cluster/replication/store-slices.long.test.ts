@@ -4,7 +4,6 @@ import assert from 'node:assert/strict';
 import { test } from 'vitest';
 import { Random, SLOT_COUNT } from '../../../base/index.js';
 import { verifyStore } from '../../../store/store-checks.testkit.js';
-import { newIncarnation } from '../../../topology/index.js';
 import { DirectClient, encodeAll } from '../../dispatch/direct-client.testkit.js';
 import { MoveStore } from '../move/move-store.js';
 import { type EffectGroup, EffectReader } from './effects.js';
@@ -75,8 +74,7 @@ function beginCopy(
   }
   store.setRole(() => {});
   const { apply } = new MoveStore(target, store).beginImport(ALL_SLOTS);
-  const life = { node: 'target', incarnation: newIncarnation(1, 1) };
-  const walk = moves.beginExport(ALL_SLOTS, { target: life, copiesTags: true, send: () => {} });
+  const walk = moves.beginExport(ALL_SLOTS, { send: () => {} });
   return { walk, apply, wrote: (group: EffectGroup) => apply(walk.select(group)) };
 }
 

@@ -1,27 +1,15 @@
-/**
- * Slots move only to a shard that is being added, or from one that is being removed, and never between other shards. They
- * do not move while a member of the cluster runs an older release.
- */
-import {
-  isEqualData,
-  isLeaving,
-  isResizing,
-  isSameLife,
-  type NodeLife,
-  type Topology,
-} from '#layers/topology';
+/** Slots move only to a shard that is being added, or from one that is being removed, and never between other shards. */
+import { isEqualData, isLeaving, isResizing, type Topology } from '#layers/topology';
 import { type Checker, Violation } from '../../checker.js';
 import type { ClusterFact } from '../facts.js';
 
 export class AllowedMoves implements Checker<ClusterFact> {
   readonly name = 'allowed-moves';
-  readonly #older: NodeLife[] = [];
   #newest: Topology | undefined;
   /** The shards that the present resize adds. */
   #added: number[] = [];
 
   onFact(fact: ClusterFact): void {
-    if (fact.kind === 'runs-older-release') this.#older.push(fact.life);
     if (fact.kind !== 'committed' || fact.topology.version <= (this.#newest?.version ?? 0)) return;
     const [before, after] = [this.#newest ?? fact.topology, fact.topology];
     this.#newest = after;
@@ -31,10 +19,6 @@ export class AllowedMoves implements Checker<ClusterFact> {
   }
 
   #check(before: Topology, after: Topology): void {
-    const isMember = (life: NodeLife): boolean =>
-      [before, after].every(({ nodes }) => nodes.some((node) => isSameLife(node, life)));
-    const older = this.#older.find(isMember);
-    if (older !== undefined) throw new Violation(`slots move while ${older.node} runs an older release`);
     const leaving = [...before.shards, ...after.shards].filter(isLeaving).map(({ id }) => id);
     for (const from of before.slots.filter(({ shard }) => !leaving.includes(shard))) {
       for (const to of after.slots.filter(({ first, last }) => first <= from.last && from.first <= last)) {

@@ -1,8 +1,8 @@
 /**
  * When the faults have ended, a resize completes, and no copy keeps keys of other shards. A resize of many steps over a
- * slow network may outlast the run, but it must still be making progress then. A node of an older release stops it.
+ * slow network may outlast the run, but it must still be making progress then.
  */
-import { isEqualData, isResizing, nodesWithout, type Topology } from '#layers/topology';
+import { isEqualData, isResizing, type Topology } from '#layers/topology';
 import { type Checker, type Moment, Violation } from '../../checker.js';
 import type { ClusterFact } from '../facts.js';
 import { hasSlot } from '../map-store.js';
@@ -46,7 +46,6 @@ export class ResizeCompletes implements Checker<ClusterFact> {
     const topology = this.#newest;
     if (topology === undefined || nowMs - this.#healMs < this.#boundMs || nowMs - this.#stepMs < STEP_MS)
       return;
-    if (nodesWithout(topology, 'slot-moves').length > 0) return;
     if (isResizing(topology))
       throw new Violation(`the resize has made no progress for ${Math.round(nowMs - this.#stepMs)} ms`);
     for (const { node, shard, entries, nowMs: reportedMs } of this.#copies.values()) {

@@ -46,16 +46,16 @@ export class MapMoveStore implements MovableStore<Write> {
     this.#refusalsLeft = pick(stream(textHash(life), 'full'), REFUSED_BATCHES);
   }
 
-  beginExport(ranges: readonly SlotSpan[], { copiesTags, send }: ExportOptions<Write>): SlotExport<Write> {
+  beginExport(ranges: readonly SlotSpan[], { send }: ExportOptions<Write>): SlotExport<Write> {
     const walk = this.store.walk();
     const select = (write: Write): Write[] =>
       write.key !== ALL_KEYS && this.isCopied(write.key) && isInRanges(ranges, write.key)
-        ? this.exported(write, copiesTags)
+        ? this.exported(write)
         : [];
     this.#onScan = () => {
       const listed = new Set(this.store.keys());
       for (const key of this.store.entries.keys())
-        if (copiesTags && !listed.has(key) && isInRanges(ranges, key)) send({ key, value: undefined });
+        if (!listed.has(key) && isInRanges(ranges, key)) send({ key, value: undefined });
     };
     const end = (): void => {
       this.#onScan = undefined;
@@ -127,9 +127,9 @@ export class MapMoveStore implements MovableStore<Write> {
   }
 
   /** A value that is not copied arrives as a delete, since the target may have an older value of the key. */
-  protected exported(write: Write, copiesTags: boolean): Write[] {
+  protected exported(write: Write): Write[] {
     if (write.tags === undefined) return [write];
-    const state = copiesTags ? this.store.judge(write) : 'gone';
+    const state = this.store.judge(write);
     return [
       state === 'gone' ? { key: write.key, value: undefined } : { ...write, isStale: state === 'stale' },
     ];

@@ -18,7 +18,6 @@ import { FanOut } from '#src/engines/routing/cluster/fan-out.pure.js';
 import { always, type Mutants, mutant } from '../../mutants/mutants.js';
 import { hasSlot, type StoredTag, type Write } from '../map-store.js';
 import { NodeService } from '../node-service.js';
-import { SimulatedNode } from '../simulated-node.js';
 import { MapMoveStore } from './map-move-store.js';
 import { NodeMoves } from './node-moves.js';
 
@@ -214,8 +213,8 @@ const modelMoveMutants: Mutants = {
   'deleted-values-copied': mutant(
     'a value is not copied if one of its tags was deleted',
     class extends MapMoveStore {
-      protected override exported(write: Write, copiesTags: boolean) {
-        return copiesTags && this.store.judge(write) === 'gone' ? [write] : super.exported(write, copiesTags);
+      protected override exported(write: Write) {
+        return this.store.judge(write) === 'gone' ? [write] : super.exported(write);
       }
     },
   ),
@@ -233,14 +232,6 @@ const modelMoveMutants: Mutants = {
       override scanned() {}
     },
   ),
-  'tagged-writes-skipped': mutant(
-    'the write of a value that is not copied arrives as a delete',
-    class extends MapMoveStore {
-      protected override exported(write: Write, copiesTags: boolean) {
-        return write.tags && !copiesTags ? [] : super.exported(write, copiesTags);
-      }
-    },
-  ),
   'target-keeps-members': mutant(
     'the target removes the members that the source removes during the copy',
     class extends MapMoveStore {
@@ -248,10 +239,6 @@ const modelMoveMutants: Mutants = {
         super.import(write.change ? { ...write, change: { ...write.change, removed: undefined } } : write);
       }
     },
-  ),
-  'older-release-unnoticed': mutant(
-    'slots do not move while a member runs an older release',
-    always(SimulatedNode, 'announcesFeatures', true),
   ),
 };
 

@@ -15,7 +15,6 @@ import {
   type Change,
   changeTopology,
   copiesKeys,
-  copiesTags,
   isRefusal,
   isResizing,
   type NodeId,
@@ -228,10 +227,9 @@ export class NodeMoves {
   }
 
   #reportMove({ shard, epoch, target, targetEpoch, ranges }: Change<'move-slots'>, step: ServiceStep): void {
-    const isKept = (key: string): boolean =>
-      this.#parts.store.entryOf(key)?.tags ? copiesTags(this.#topology) : copiesKeys(this.#topology);
-    const kept = this.#valuesOf((key) => isInRanges(ranges, key) && isKept(key));
-    const dropped = this.#valuesOf((key) => isInRanges(ranges, key) && !isKept(key));
+    const keepsKeys = copiesKeys(this.#topology);
+    const kept = this.#valuesOf((key) => isInRanges(ranges, key) && keepsKeys);
+    const dropped = this.#valuesOf((key) => isInRanges(ranges, key) && !keepsKeys);
     for (const orphan of this.#orphans)
       if (this.#parts.store.entryOf(orphan.key) === orphan) dropped.set(orphan.key, orphan.value as number);
     step.report({ kind: 'proposes-move', shard, epoch, target, targetEpoch, ranges, kept, dropped });

@@ -2,7 +2,6 @@
 
 import type { AgentState, MoveOptions } from '#layers/cluster';
 import { moveDefaults } from '#layers/cluster';
-import type { NodeId } from '#layers/topology';
 import type { Experiment, TrialSetup } from '../../program.js';
 import { pick } from '../../random-streams.js';
 import { AllowedMoves } from '../checkers/allowed-moves.js';
@@ -21,10 +20,6 @@ export interface ResizeShape {
   readonly log: ResizeLog;
   readonly moveOptions: MoveOptions;
   readonly habits: OperatorHabits;
-  /** These nodes run an older release until they restart. */
-  readonly olderNodes: readonly NodeId[];
-  /** In every other life, this node runs the previous release, so that values with tags are dropped. */
-  readonly previousNode: NodeId | undefined;
   /** The share of the meddler's changes of tags that come from a client which does not check the topology. */
   readonly uncheckedShare: number;
   /** The keys that clients write. */
@@ -112,7 +107,7 @@ export const resizeExperiment: Experiment<Envelope, AgentState, ClusterFact> = {
       burstPercent: pick(random, [0, 0, 10]),
       loadPauseMs: 500 + random.below(2_000),
     };
-    const resizing: Omit<ResizeShape, 'fetchesFirst' | 'previousNode' | 'uncheckedShare'> = {
+    const resizing: Omit<ResizeShape, 'fetchesFirst' | 'uncheckedShare'> = {
       log: new ResizeLog(),
       // The windows count writes. The waits are shorter than in the product, so that a run has many moves.
       moveOptions: {
@@ -129,7 +124,6 @@ export const resizeExperiment: Experiment<Envelope, AgentState, ClusterFact> = {
         coldShare: pick(random, [0, 0.1, 0.3, 0.5]),
         impatientShare: pick(random, [0, 0.05, 0.3]),
       },
-      olderNodes: random.below(10) === 0 ? [pick(random, nodes)] : [],
       keys: Array.from({ length: clients.keys }, (_, index) => `k${index}`),
       tagPercent: pick(random, [10, 30, 60]),
       fanOutPauseMs: pick(random, [4_000, 15_000, 60_000]),
@@ -144,7 +138,6 @@ export const resizeExperiment: Experiment<Envelope, AgentState, ClusterFact> = {
       resize: {
         ...resizing,
         fetchesFirst: random.below(3) === 2,
-        previousNode: random.below(10) === 0 ? pick(random, nodes) : undefined,
         uncheckedShare: pick(random, [0, 0.05, 0.5]),
       },
     };
