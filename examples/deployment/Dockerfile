@@ -1,7 +1,7 @@
 # Build this image in a directory that contains the package file from `npm pack`.
 FROM node:24-slim
-COPY nuthatch-0.1.0.tgz /
-RUN npm install --global /nuthatch-0.1.0.tgz && npm cache clean --force && mkdir /data && chown node /data
+COPY nuthatch-0.2.0.tgz /
+RUN npm install --global /nuthatch-0.2.0.tgz && npm cache clean --force && mkdir /data && chown node /data
 # This is the user "node". Kubernetes needs the number to verify that the user is not root.
 USER 1000:1000
 WORKDIR /data

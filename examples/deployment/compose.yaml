@@ -2,7 +2,7 @@
 name: nuthatch
 
 x-node: &node
-  image: nuthatch:0.1.0
+  image: nuthatch:0.2.0
   restart: unless-stopped
   mem_limit: 1g
   stop_grace_period: 60s
@@ -40,7 +40,7 @@ services:
 
   # Creates the cluster unless it exists, and then exits. The nodes become healthy only after that.
   init:
-    image: nuthatch:0.1.0
+    image: nuthatch:0.2.0
     depends_on: [nuthatch-1, nuthatch-2, nuthatch-3]
     secrets: [password]
     environment:
@@ -54,7 +54,7 @@ services:
     restart: on-failure
 
   dashboard:
-    image: nuthatch:0.1.0
+    image: nuthatch:0.2.0
     restart: unless-stopped
     depends_on:
       init: { condition: service_completed_successfully }

@@ -43,7 +43,7 @@ spec:
               labelSelector: { matchLabels: { app: nuthatch } }
       containers:
         - name: nuthatch
-          image: nuthatch:0.1.0 # from your registry
+          image: nuthatch:0.2.0 # from your registry
           env:
             - { name: POD, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             - { name: NUTHATCH_PROCESSES, value: "2" }

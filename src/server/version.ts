@@ -2,4 +2,4 @@
 export const COMPATIBLE_VERSION = '7.4.0';
 
 /** As in package.json, which a bundled application does not have; test/package/package.long.test.ts compares them. */
-export const NUTHATCH_VERSION = '0.1.0';
+export const NUTHATCH_VERSION = '0.2.0';

@@ -8,7 +8,7 @@ import type { createCache } from '#layers/client';
 import { sized } from './test-size.js';
 
 /** The released commits, oldest first. */
-export const RELEASES = ['2c77fa8', 'b02eca97', 'c261b748', 'c5907260', 'cf564d47', '9f074c66'];
+export const RELEASES = ['e1778740'];
 /** The usual run builds only the newest release. */
 export const TESTED_RELEASES = sized({ usual: RELEASES.slice(-1), full: RELEASES });
 

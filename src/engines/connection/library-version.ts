@@ -8,4 +8,4 @@ export const LIBRARY_NAME = 'nuthatch';
  * This repeats the version in package.json, because a bundled application cannot read that file.
  * test/package/package.long.test.ts checks that the two agree.
  */
-export const LIBRARY_VERSION = '0.1.0';
+export const LIBRARY_VERSION = '0.2.0';
