@@ -75,12 +75,12 @@ test('values that are loaded while bypassing the cache still pass through the se
   const world = new CacheWorld();
   const cache = world.cache();
   world.failure = noAnswer;
-  const load = () => ({ at: new Date(0), left: undefined });
-  assert.deepEqual(await read(world, cache.getOrLoad('k', load)), { at: '1970-01-01T00:00:00.000Z' });
+  const load = () => ({ at: new Date(0), link: new URL('http://a.b/') });
+  assert.deepEqual(await read(world, cache.getOrLoad('k', load)), { at: new Date(0), link: 'http://a.b/' });
   await assert.rejects(
     read(
       world,
-      cache.getOrLoad('k', () => 1n),
+      cache.getOrLoad('k', () => Symbol()),
     ),
     (error) => error instanceof ClientError && error.code === 'VALUE',
   );
@@ -255,28 +255,14 @@ test('a refresh that finds no value also removes the key from the near cache', a
   assert.equal(await read(world, cache.get('k'), 1), undefined);
 });
 
-test('the first reader cannot change the value in the near cache', async () => {
+test('the first reader can change its value without changing the near cache', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ near });
-  let changed: unknown;
-  const first = cache
-    .getOrLoad('k', () => ({ name: 'Ada' }))
-    .then((user) => {
-      try {
-        (user as { name: string }).name = 'Eve';
-      } catch (error) {
-        changed = error;
-      }
-    });
-  await read(world, first);
-  assert.ok(changed instanceof TypeError);
-  assert.deepEqual(
-    await read(
-      world,
-      cache.getOrLoad('k', () => 0),
-    ),
-    { name: 'Ada' },
-  );
+  const load = () => cache.getOrLoad('k', () => ({ name: 'Ada' }));
+  const first = load().then((user) => Object.assign(user, { name: 'Eve' }));
+  assert.deepEqual(await read(world, first), { name: 'Eve' });
+  assert.deepEqual(await read(world, load()), { name: 'Ada' });
+  assert.equal(cache.stats().nearHits, 1);
 });
 
 test('while the cache is unreachable, no caller receives a value that was loaded before another process deleted the key', async () => {

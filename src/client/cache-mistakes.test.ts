@@ -5,7 +5,7 @@ import { CacheWorld } from './cache-world.testkit.js';
 
 test('set rejects a value that cannot be encoded, such as a promise, and deletes the previous value', async () => {
   const cache = new CacheWorld().cache();
-  for (const value of [Promise.resolve(1), 1n]) {
+  for (const value of [Promise.resolve(1), Symbol()]) {
     await cache.set('k', 'old');
     await assert.rejects(cache.set('k', value), { code: 'VALUE' });
     assert.equal(await cache.get('k'), undefined);
@@ -32,8 +32,8 @@ test('error messages escape the control characters in a key', async () => {
   const cache = new CacheWorld().cache();
   const key = 'a\nb\x1b[2J\u202e';
   const escaped = /'a\\nb\\u001b\[2J\\u202e'/;
-  await assert.rejects(cache.set(key, 1n), escaped);
-  await assert.rejects(cache.setMany({ [key]: 1n }), escaped);
+  await assert.rejects(cache.set(key, Symbol()), escaped);
+  await assert.rejects(cache.setMany({ [key]: Symbol() }), escaped);
 });
 
 test('an error message shows only the beginning of a large argument', async () => {

@@ -41,6 +41,7 @@ import {
   checkWrapped,
   warnIfTtlPassed,
 } from './options/check-arguments.js';
+import type { Restored } from './values/restored.js';
 import type { Writer } from './write/writer.js';
 
 /**
@@ -54,7 +55,7 @@ type GetOptions = OutcomeOptions | number;
 const INVALIDATIONS = 'Invalidations such as delete and expire';
 
 /**
- * The type of a value that a read returns. In an untyped cache, it is the type `T` that the call names or that its
+ * The type of a value that has been stored. In an untyped cache, it is the type `T` that the call names or that its
  * loader returns. In a typed part, it is the type `V` of the part, because other calls may have stored any such value.
  *
  * The condition holds for every type but `unknown`. With `unknown extends V`, a typed part would not be a `Cache`.
@@ -63,12 +64,15 @@ type Cached<V, T> = [V] extends [object | string | number | bigint | boolean | s
   ? V | Extract<T, undefined>
   : T;
 
+/** The type of a value that a read returns. */
+type Read<V, T> = Restored<Cached<V, T>>;
+
 /** Widens the type of a list's keys, so that the loader of `['a', 'b']` receives strings. */
 type KeyOfBatch<K> = [K] extends [string] ? string : K extends number ? number : string;
 
 /** The two forms of a `ValueOrTicket`. They let TypeScript conclude that there is a value if there is no ticket. */
 type HitOrMiss<T> =
-  | { readonly value: T; readonly ticket: undefined }
+  | { readonly value: Restored<T>; readonly ticket: undefined }
   | { readonly value: undefined; readonly ticket: Ticket<T> };
 
 declare global {
@@ -174,7 +178,7 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
    * @throws {ClientError} `LOAD_TIMEOUT` if the loader does not finish within `hardTimeout`.
    * @throws {LoadShed} `LOAD_SHED` if the loader group is full.
    * @throws {ClientError} `LOAD_CYCLE` if loaders are waiting for each other's keys.
-   * @throws {ClientError} `VALUE` if the serializer cannot encode the result, or the part's schema rejects it.
+   * @throws {ClientError} `VALUE` if the result could not be restored from its stored form, or the part's schema rejects it.
    * @example
    * const user = await cache.getOrLoad(`user:${id}`, () => db.findUser(id), { ttl: '10m' });
    */
@@ -182,7 +186,7 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
     key: string | K,
     loader: (context: LoadContext<S>) => T | PromiseLike<T>,
     options?: ReadOptions,
-  ): Promise<Cached<V, T>>;
+  ): Promise<Read<V, T>>;
   /**
    * Returns the cached value of a key, or loads and stores it. This overload accepts a loader that may find no value.
    * In every other respect, it behaves like the first overload.
@@ -199,7 +203,7 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
     key: string | K,
     loader: Loader<T, S>,
     options?: ReadOptions,
-  ): Promise<Cached<V, T> | undefined>;
+  ): Promise<Read<V, T> | undefined>;
   getOrLoad(key: Key, loader: Loader<unknown>, options?: ReadOptions): Promise<unknown> {
     return this.#reader.getOrLoad(key, loader, options);
   }
@@ -228,7 +232,7 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
     keys: readonly B[],
     loader: LoaderOfMany<T, S, KeyOfBatch<B>>,
     options?: ReadOptions,
-  ): Promise<(Cached<V, T> | undefined)[]>;
+  ): Promise<(Read<V, T> | undefined)[]>;
   /**
    * Returns the values of several numeric keys. TypeScript does not infer the type of the keys if you pass the type of
    * the values, so such a call needs this overload. It behaves like the first overload.
@@ -244,7 +248,7 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
     keys: readonly B[],
     loader: LoaderOfMany<T, S, KeyOfBatch<B>>,
     options?: ReadOptions,
-  ): Promise<(Cached<V, T> | undefined)[]>;
+  ): Promise<(Read<V, T> | undefined)[]>;
   /**
    * Returns the values of a list that has both strings and numbers as keys. It behaves like the first overload.
    *
@@ -259,7 +263,7 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
     keys: readonly B[],
     loader: LoaderOfMany<T, S, KeyOfBatch<B>>,
     options?: ReadOptions,
-  ): Promise<(Cached<V, T> | undefined)[]>;
+  ): Promise<(Read<V, T> | undefined)[]>;
   getOrLoadMany(
     keys: readonly Key[],
     loader: LoaderOfMany<unknown, never, never>,
@@ -278,7 +282,7 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
    * @example
    * const session = await cache.get<Session>(`session:${id}`);
    */
-  get<T extends V = V>(key: string | K, options?: GetOptions): Promise<Cached<V, T> | undefined>;
+  get<T extends V = V>(key: string | K, options?: GetOptions): Promise<Read<V, T> | undefined>;
   get(key: Key, options?: GetOptions): Promise<unknown> {
     return this.#reader.get(key, options as OutcomeOptions | undefined);
   }
@@ -295,7 +299,7 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
   getMany<T extends V = V>(
     keys: readonly (string | K)[],
     options?: GetOptions,
-  ): Promise<(Cached<V, T> | undefined)[]>;
+  ): Promise<(Read<V, T> | undefined)[]>;
   getMany(keys: readonly Key[], options?: GetOptions): Promise<unknown[]> {
     return this.#reader.getMany(keys, options as OutcomeOptions | undefined);
   }
@@ -360,7 +364,7 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
    * const entry = await cache.peek<User>('user:7');
    * console.log(entry?.state, entry?.ms); // fresh 287140
    */
-  peek<T extends V = V>(key: string | K): Promise<Peeked<Cached<V, T>> | undefined>;
+  peek<T extends V = V>(key: string | K): Promise<Peeked<Read<V, T>> | undefined>;
   async peek(key: Key): Promise<Peeked | undefined> {
     return this.#core.inspector.peek(nameOf(this.#prefix, key), this.#defaults);
   }
@@ -636,14 +640,14 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
   wrap<A extends readonly unknown[], T extends V | undefined>(
     load: (...args: A) => T | PromiseLike<T>,
     options: LoadOptions & { readonly key: (...args: A) => string | K },
-  ): (...args: A) => Promise<Cached<V, T>> {
+  ): (...args: A) => Promise<Read<V, T>> {
     checkWrapped(load, options);
     const { key, ...request } = options;
     resolveLoadOptions(request, this.#defaults, this.#core.groups, 'read');
     // An async function would await the read, although its caller may be a loader that only prefetches the value.
     return (...args) => {
       try {
-        return this.#reader.getOrLoad(key(...args), () => load(...args), request) as Promise<Cached<V, T>>;
+        return this.#reader.getOrLoad(key(...args), () => load(...args), request) as Promise<Read<V, T>>;
       } catch (error) {
         return Promise.reject(error);
       }

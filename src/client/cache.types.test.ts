@@ -5,7 +5,7 @@ import * as v from 'valibot';
 import { test } from 'vitest';
 import { z } from 'zod';
 import { CacheWorld, read } from './cache-world.testkit.js';
-import type { Cache, Explanation, Peeked, Ticket, ValueOrTicket } from './index.js';
+import type { Cache, Explanation, Peeked, Restored, Ticket, ValueOrTicket } from './index.js';
 
 interface Article {
   readonly title: string;
@@ -208,4 +208,57 @@ test('a test double of a cache receives its keys as strings, and a part can stan
   const cache = new CacheWorld().cache();
   const part: Cache = cache.part('user:');
   assert.equal(await part.delete('7'), false);
+});
+
+class Decimal {
+  toJSON(): string {
+    return '1.50';
+  }
+}
+
+class Author {
+  private readonly hash = '';
+  readonly posts: { author: Author; tags: Set<string> }[] = [];
+  readonly born = new Date();
+  readonly photo = Buffer.from(this.hash);
+}
+
+type Json = string | number | null | Json[] | { [name: string]: Json };
+
+test('the type of a read shows what toJSON has converted, and nothing else changes', async () => {
+  const cache = new CacheWorld().cache();
+  const sale = () => ({ at: new Date(), prices: [new Decimal()], byId: new Map([[1n, new Decimal()]]) });
+  type Sale = { at: Date; prices: string[]; byId: Map<bigint, string> };
+  const sales = cache.part<ReturnType<typeof sale>>('sale:');
+  const reads = [
+    await cache.getOrLoad('a', sale),
+    await cache.wrap(sale, { key: () => 'a' })(),
+    ...(await cache.getOrLoadMany(['a'], () => ({ a: sale() }))),
+    await sales.getOrLoad(1, (ctx) => {
+      isType<Same<typeof ctx.stale, Sale | undefined>>();
+      return sale();
+    }),
+    await sales.get(1),
+    ...(await sales.getMany([1])),
+    (await sales.peek(1))?.value,
+    (await sales.getOrTicket(1)).value,
+  ];
+  isType<Same<(typeof reads)[number], Sale | undefined>>();
+  for (const value of reads) assert.deepEqual(value?.prices, ['1.50']);
+
+  isType<Same<Restored<Author | null>, Author | null>>();
+  isType<Same<Restored<Json>, Json>>();
+  isType<Same<Restored<unknown>, unknown>>();
+  isType<Same<Restored<ReturnType<typeof JSON.parse>>, ReturnType<typeof JSON.parse>>>();
+  isType<Same<Restored<[Decimal | null, Author, Json]>, [string | null, Author, Json]>>();
+  isType<Same<Restored<{ a?: Decimal; b: unknown }>, { a?: string; b: unknown }>>();
+});
+
+test('a generic function can return a read as its own type parameter', async () => {
+  const cache = new CacheWorld().cache();
+  const cached = <T>(key: string, load: () => Promise<T>): Promise<T> => cache.getOrLoad(key, load);
+  const titlesOf = async <T extends Article>(): Promise<string[]> =>
+    (await cache.get<T[]>('k'))?.map(({ title }) => title) ?? [];
+  await cached('k', async () => [article]);
+  assert.deepEqual(await titlesOf(), [article.title]);
 });

@@ -12,8 +12,7 @@ import { startNuthatch, type TestServer } from '../harness/servers.js';
 import { TcpProxy } from '../harness/tcp-proxy.js';
 
 const memory = { maxBytes: '1mb' } as const;
-const DATE_MESSAGE =
-  /^\[nuthatch\] The serializer changes the value of "%s %o": at \(Date\) becomes a string\./;
+const DATE_MESSAGE = /^\[nuthatch\] JSON changes the value of "%s %o": at \(Date\) becomes a string\./;
 
 let server: TestServer;
 beforeAll(async () => {
@@ -42,7 +41,7 @@ test('pino and the console receive the message unchanged, even if the key looks 
   const output: string[] = [];
   const stream = new Writable({ write: (chunk, _, done) => done(void output.push(String(chunk))) });
   for (const logger of [pino(stream).child({ cache: 'shop' }), new Console(stream)]) {
-    const cache = createCache({ memory, logger });
+    const cache = createCache({ memory, logger, serializer: jsonSerializer });
     await cache.set('%s %o', { at: new Date() });
     await cache.close();
   }
@@ -180,7 +179,11 @@ test('a logger that throws or rejects does not affect the call or the process', 
   const throwing = vi.fn(() => assert.fail('The disk is full.'));
   const rejecting = vi.fn(async () => throwing());
   for (const method of [throwing, rejecting]) {
-    const cache = createCache({ memory, logger: { log: method, warn: method, error: method } });
+    const cache = createCache({
+      memory,
+      serializer: jsonSerializer,
+      logger: { log: method, warn: method, error: method },
+    });
     assert.deepEqual(await cache.getOrLoad('a', () => [Number.NaN]), [null]);
     await cache.close();
     await new Promise(setImmediate);

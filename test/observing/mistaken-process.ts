@@ -1,14 +1,6 @@
 /** Makes each mistake twice, without listeners, and prints the codes of the warnings that each one causes. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Cache, createCache, structuredSerializer, type TicketOptions } from '#layers/client';
-
-class User {
-  greet(): string {
-    return 'hello';
-  }
-}
-
-const structured = createCache({ memory: { maxBytes: '1mb' }, serializer: structuredSerializer });
+import { type Cache, createCache, type TicketOptions } from '#layers/client';
 
 /** The second caller waits in vain for the first one, and then runs a query that takes longer than that wait. */
 async function querySlowly(cache: Cache, options?: TicketOptions): Promise<void> {
@@ -26,7 +18,7 @@ const mistakes: Record<string, (cache: Cache) => unknown> = {
     await cache.deleteMany(['k'], { allowPending: true });
     await cache.set('k', 1, { ttl: 60_000 });
     await cache.getOrLoadMany(['a', 'b'], () => ({ a: 1, other: 2 }));
-    await structured.set('k', { at: new Date(), all: new Map([[1, new Set([Number.NaN])]]) });
+    await cache.set('k', { at: new Date(), all: new Map([[1, new Set([Number.NaN])]]) });
     await querySlowly(cache, { wait: 100 });
     await cache.delete(Number.NaN as never).catch(() => {});
     cache.on('cacheError', () => {});
@@ -47,7 +39,6 @@ const mistakes: Record<string, (cache: Cache) => unknown> = {
   'a ttl in seconds': (cache) => cache.set('k', 1, { ttl: 600 }),
   'keys that were not asked for': (cache) => cache.getOrLoadMany(['user:1'], () => ({ 1: 'Ada' })),
   'a slow query with the default wait': (cache) => querySlowly(cache),
-  'an instance of a class': () => structured.set('k', new Map([['ada', new User()]])),
   'an unknown event': (cache) => cache.on('error' as never, () => {}),
 };
 

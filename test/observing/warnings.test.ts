@@ -17,7 +17,6 @@ const expected: Record<string, RegExp> = {
   'a ttl in seconds': /^NUTHATCH_TTL_IN_SECONDS .*'600s'/,
   'keys that were not asked for': /^NUTHATCH_UNASKED_KEYS .*"user:1".*"1"/,
   'a slow query with the default wait': /^NUTHATCH_SLOW_TICKET Several callers have queried 'slow'/,
-  'an instance of a class': /^NUTHATCH_LOSSY_VALUE structuredSerializer .*\(User\)/,
   'an unknown event': /^NUTHATCH_UNKNOWN_EVENT .*Did you mean 'cacheError'/,
 };
 

@@ -160,7 +160,7 @@ test('listeners receive results and errors until they are removed', async () => 
   for (const name of ['get', 'set']) manager.on(name, listener);
   await manager.set('key', 1);
   await manager.get('key');
-  await assert.rejects(manager.set('key', 1n));
+  await assert.rejects(manager.set('key', Symbol()));
   manager.off('get', listener);
   await manager.get('key');
   assert.equal(events.pop()?.error?.code, 'VALUE');
@@ -184,11 +184,11 @@ test('while the server is down, only deletes reject, and they need not be awaite
 test('a failed write that nobody awaits causes a warning', async () => {
   const { manager } = setUp();
   const warnings = await warningsOf('UNAWAITED_REJECTION', async () => {
-    void manager.set('key', { id: 1n });
+    void manager.set('key', { id: Symbol() });
     await new Promise(setImmediate);
     await new Promise((resolve) => setTimeout(resolve, 5));
   });
-  assert.match(warnings.join(), /no rejection handler.*BigInt/is);
+  assert.match(warnings.join(), /no rejection handler.*symbol/is);
 });
 
 test('createCacheManager checks its arguments', () => {
@@ -232,35 +232,27 @@ test('a ttl and a refreshThreshold can be strings of digits', async () => {
 test("wrap returns the loader's own result on a miss, and the stored value on a hit", async () => {
   for (const near of [false, { maxBytes: '1mb' }] as const) {
     const cache = createCache({ memory: { maxBytes: '1mb' }, near });
-    cache.on('lossyValue', () => {});
     const manager = createCacheManager(cache);
     for (const refreshThreshold of [undefined, 1]) {
       const own = { at: new Date(7) };
       const wrap = () => manager.wrap(`key ${refreshThreshold}`, () => own, DAY_MS, refreshThreshold);
       assert.equal(await wrap(), own);
       assert.equal(Object.isFrozen(own), false);
-      assert.deepEqual(await wrap(), { at: own.at.toJSON() });
+      assert.notEqual(await wrap(), own);
+      assert.deepEqual(await wrap(), own);
     }
   }
 });
 
-test('storing an instance of a class warns once, even after many other values', async () => {
+test('set, mset and wrap keep the class of an instance', async () => {
   const { manager } = setUp();
-  class BySet {}
-  class ByMset {}
-  class ByWrap {}
-  const messages = await warningsOf('LOSSY_VALUE', async () => {
-    for (let i = 0; i < 130; i++) await manager.set('key', i);
-    for (const key of ['a', 'b']) {
-      await manager.set(key, new BySet());
-      await manager.mset([{ key, value: [new ByMset()] }]);
-      await manager.wrap(`wrap ${key}`, () => ({ items: [new ByWrap()] }));
-    }
-  });
-  assert.deepEqual(
-    messages.map((message) => /\((\w+)\)/.exec(message)?.[1]),
-    ['BySet', 'ByMset', 'ByWrap'],
-  );
+  class Visit {
+    readonly at = new Date(7);
+  }
+  await manager.set('set', new Visit());
+  await manager.mset([{ key: 'mset', value: new Visit() }]);
+  await manager.wrap('wrap', () => new Visit());
+  assert.deepEqual(await manager.mget(['set', 'mset', 'wrap']), Array(3).fill(new Visit()));
 });
 
 test("wrap rejects with the loader's own error, unless errorTtl is set", async () => {
@@ -274,7 +266,7 @@ test("wrap rejects with the loader's own error, unless errorTtl is set", async (
   await assert.rejects(manager.wrap('key', fail), (got) => got === error);
 });
 
-test('Buffers come back as Buffers, without a warning', async () => {
+test('Buffers come back as Buffers', async () => {
   const lookalikes = [
     { type: 'Buffer', data: [256] },
     { type: 'Buffer', data: [1], name: 'x' },
@@ -282,8 +274,6 @@ test('Buffers come back as Buffers, without a warning', async () => {
   for (const serializer of [jsonSerializer, structuredSerializer]) {
     for (const near of [false, { maxBytes: '1mb' }] as const) {
       const cache = createCache({ memory: { maxBytes: '1mb' }, serializer, near });
-      const losses: unknown[] = [];
-      cache.on('lossyValue', (loss) => losses.push(loss));
       const manager = createCacheManager(cache);
       for (const value of [
         Buffer.from([0, 255]),
@@ -299,7 +289,6 @@ test('Buffers come back as Buffers, without a warning', async () => {
         ];
         assert.deepEqual(reads, Array(4).fill(value));
       }
-      assert.deepEqual(losses, []);
     }
   }
 });
@@ -333,25 +322,6 @@ test('the last entry of a key counts in mset, even if another one is undefined',
     { key: 'b', value: undefined },
   ]);
   assert.deepEqual(await manager.mget(['a', 'b']), [1, undefined]);
-});
-
-test('a Buffer that is stored under two keys at once causes no warning', async () => {
-  const { cache, manager } = setUp();
-  const losses: unknown[] = [];
-  cache.on('lossyValue', (loss) => losses.push(loss));
-  const value = Buffer.from('a');
-  await manager.mset(['a', 'b'].map((key) => ({ key, value })));
-  assert.deepEqual(losses, []);
-});
-
-test('each of 100 classes is reported', async () => {
-  const { cache, manager } = setUp();
-  const kinds: string[] = [];
-  cache.on('lossyValue', ({ kind }) => kinds.push(kind));
-  const names = Array.from({ length: 100 }, (_, i) => `Entity${i}`);
-  for (const name of names)
-    await manager.set('key', new (Object.defineProperty(class {}, 'name', { value: name }))());
-  assert.deepEqual(kinds, names);
 });
 
 test('concurrent calls share a load that fails with the LOAD_FAILED of another key', async () => {

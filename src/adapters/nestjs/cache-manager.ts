@@ -5,8 +5,8 @@
 import { randomUUID } from 'node:crypto';
 import { EventEmitter } from 'node:events';
 import { durationMs } from '../../base/index.js';
-import { AdapterApi, currentInheritance, inspectInFull } from '../../client/adapter-api.js';
-import { type Cache, ClientError, type Duration, type Loader } from '../../client/index.js';
+import { AdapterApi, currentInheritance } from '../../client/adapter-api.js';
+import { type Cache, ClientError, type Duration, type Loader, type Restored } from '../../client/index.js';
 import { wrapUnwatched } from '../../engines/index.js';
 import { checkCache, checkOptions, type OptionRule } from '../check-options.js';
 import { type Entry, lifetime, milliseconds, setEntries } from '../lifetimes.js';
@@ -62,8 +62,6 @@ const aThreshold: OptionRule = [
 ];
 
 const PREFIX = 'cache-manager:';
-/** The kinds of value that JSON changes, but that the reads of this file restore. */
-const RESTORED_KINDS = ['Buffer'];
 
 /** The cache of cache-manager is a plain object of closures, so applications destructure it, spread it and proxy it. */
 const METHODS = [
@@ -134,12 +132,12 @@ export class CacheManager {
   }
 
   /** Returns the value of a key, or `undefined` if there is none or the server is unreachable. */
-  get<T>(key: string): Promise<T | undefined> {
+  get<T>(key: string): Promise<Restored<T> | undefined> {
     return this.#report(this.#cache.get<T>(key).then(restoreBuffers), 'get', (value) => ({ key, value }));
   }
 
   /** Returns the values in the order of `keys`. */
-  mget<T>(keys: string[]): Promise<(T | undefined)[]> {
+  mget<T>(keys: string[]): Promise<(Restored<T> | undefined)[]> {
     const read = this.#cache.getMany<T>(keys).then((values) => values.map(restoreBuffers));
     return this.#report(read, 'mget', (values) => ({ keys, values }));
   }
@@ -153,10 +151,7 @@ export class CacheManager {
 
   /** Stores a value and returns it. If the value is `undefined`, the key is deleted. */
   set<T>(key: string, value: T, ttl?: number): Promise<T> {
-    const write =
-      value === undefined
-        ? this.#sets.delete(key)
-        : this.#sets.set(key, inspectInFull(value, RESTORED_KINDS), lifetime(ttl));
+    const write = value === undefined ? this.#sets.delete(key) : this.#sets.set(key, value, lifetime(ttl));
     return this.#write(write, value, 'set', () => ({ key, value }));
   }
 
@@ -165,7 +160,6 @@ export class CacheManager {
     const lastEntries = [...new Map(list.map((entry) => [entry.key, entry])).values()];
     const absent = lastEntries.filter(({ value }) => value === undefined).map(({ key }) => key);
     const present: Entry[] = lastEntries.filter(({ value }) => value !== undefined);
-    for (const { value } of present) inspectInFull(value, RESTORED_KINDS);
     const writes = Promise.all([setEntries(this.#sets, present), this.#sets.deleteMany(absent)]);
     return this.#write(writes, list, 'mset', () => ({ list }));
   }
@@ -199,15 +193,15 @@ export class CacheManager {
     load: () => T | Promise<T>,
     ttl?: Milliseconds<T>,
     refreshThreshold?: Milliseconds<T>,
-  ): Promise<T>;
+  ): Promise<T | Restored<T>>;
   /** With `raw: true`, the result also contains the time at which the value expires. */
   wrap<T>(
     key: string,
     load: () => T | Promise<T>,
     options: WrapOptions<T> & { readonly raw: true },
-  ): Promise<{ value: T; expires: number | undefined }>;
+  ): Promise<{ value: T | Restored<T>; expires: number | undefined }>;
   /** This overload takes `ttl` and `refreshThreshold` as options. */
-  wrap<T>(key: string, load: () => T | Promise<T>, options: WrapOptions<T>): Promise<T>;
+  wrap<T>(key: string, load: () => T | Promise<T>, options: WrapOptions<T>): Promise<T | Restored<T>>;
   wrap<T>(
     key: string,
     load: () => T | Promise<T>,
@@ -229,7 +223,7 @@ export class CacheManager {
         const value = await load();
         context.ttl = lifetime(millisecondsFor(value, ttl))?.ttl ?? context.ttl;
         loaded = value;
-        return inspectInFull(value, RESTORED_KINDS);
+        return value;
       } catch (error) {
         if (isLoadFailed(error)) nestedFailures.add(error);
         throw error;

@@ -4,8 +4,13 @@
  * option stops the application when it starts.
  */
 
-import { inspectInFull } from '../../client/adapter-api.js';
-import { Cache, ClientError, ClientOptionsError, type LoadOptions } from '../../client/index.js';
+import {
+  Cache,
+  ClientError,
+  ClientOptionsError,
+  type LoadOptions,
+  type Restored,
+} from '../../client/index.js';
 import { shown } from '../check-options.js';
 import { defaultKey } from './default-key.js';
 
@@ -23,6 +28,13 @@ export interface CachedOptions<A extends unknown[] = never[]> extends Omit<LoadO
   /** The tags of the value, or a function that computes them from the arguments of the method. Default: none. */
   readonly tags?: readonly string[] | ((...args: A) => readonly string[]);
 }
+
+/** A decorator cannot change the type of its method, so it refuses a method whose type would not describe a cached result. */
+type ResultCheck<T> = [Restored<T>] extends [T]
+  ? unknown
+  : {
+      readonly 'The result has a part with toJSON. Return its converted form, or use cache.getOrLoad.': Restored<T>;
+    };
 
 type ResolvedOptions = CachedOptions<unknown[]> & Required<Pick<CachedOptions<unknown[]>, 'key'>>;
 type Method = (...args: unknown[]) => Promise<unknown>;
@@ -59,7 +71,7 @@ export function Cached<A extends unknown[] = any[]>(
 ): <M extends (...args: never[]) => PromiseLike<unknown>>(
   prototype: object,
   name: string | symbol,
-  descriptor: TypedPropertyDescriptor<M>,
+  descriptor: TypedPropertyDescriptor<M> & ResultCheck<Awaited<ReturnType<M>>>,
 ) => void {
   if (typeof options !== 'object' || options === null)
     throw new ClientOptionsError([
@@ -131,7 +143,7 @@ function cachedCall(
     try {
       return cache.getOrLoad(
         typeof key === 'function' ? key(...args) : key,
-        async () => inspectInFull(await method.apply(instance, args)),
+        () => method.apply(instance, args),
         typeof tags === 'function' ? { ...options, tags: tags(...args) } : options,
       );
     } catch (error) {

@@ -74,7 +74,7 @@ test('a value that has been expired is not returned', async () => {
 test('a refreshed value that cannot be encoded is reported, and the previous value stays', async () => {
   const all = await applications(1);
   const [{ cache, refresher, events }] = all;
-  await refresher.read<unknown>('key', () => 1n, threshold);
+  await refresher.read<unknown>('key', () => Symbol(), threshold);
   await settle(all);
   assert.deepEqual(
     [events.length, Object(events[0].error).code, await cache.get('key')],

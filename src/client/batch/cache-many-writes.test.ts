@@ -24,11 +24,11 @@ test('setMany and deleteMany process all keys and report the ones that failed', 
   assert.equal((await cache.peek('a'))?.ms, 8_000);
   assert.equal(await read(world, cache.deleteMany(['a', 'b', 'a', 'x'])), 2);
   assert.deepEqual(await cache.getMany(['a', 'b', 'c']), [undefined, undefined, 'C']);
-  const unwritable = await failure(world, cache.setMany({ d: 1n, e: 'E' }));
+  const unwritable = await failure(world, cache.setMany({ d: Symbol(), e: 'E' }));
   assert.deepEqual([...unwritable.errors.keys()], ['d']);
   assert.match(
     unwritable.message,
-    /^The call failed for 'd': The json serializer cannot encode the value of 'd'/,
+    /^The call failed for 'd': The structured serializer cannot encode the value of 'd'/,
   );
   assert.equal(await cache.get('e'), 'E');
   world.failure = noAnswer;

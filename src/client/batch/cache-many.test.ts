@@ -106,7 +106,7 @@ test('a loader error, or an Error returned as a value, fails only the affected k
   const cache = world.cache({ errorTtl: '10s' });
   await cache.set('a', 'A');
   const broken = new Error('a broken row');
-  const load = () => ({ b: broken, c: 'C', d: 10n });
+  const load = () => ({ b: broken, c: 'C', d: Symbol() });
   const error = await failure(world, cache.getOrLoadMany<unknown>(['a', 'b', 'c', 'd'], load));
   assert.deepEqual(error.values, ['A', undefined, 'C', undefined]);
   assert.deepEqual([...error.errors.keys()].sort(), ['b', 'd']);

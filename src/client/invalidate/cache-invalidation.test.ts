@@ -140,9 +140,9 @@ test('writeThrough caches its value immediately, and overlapping calls leave no 
   );
 });
 
-test('a value in the near cache is frozen, and is removed when any process changes the key', async () => {
+test('a frozen value in the near cache is shared, and is removed when any process changes the key', async () => {
   const world = new CacheWorld();
-  const near = { maxBytes: '1mb', ttl: '1m' } as const;
+  const near = { maxBytes: '1mb', ttl: '1m', copy: false } as const;
   const [a, b] = [world.cache({ near }), world.cache()];
   const first = (await read(
     world,

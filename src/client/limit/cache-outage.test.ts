@@ -321,7 +321,7 @@ test('cacheError reports the errors of writes that nobody awaits', async () => {
   );
   void cache.delete(Number.NaN as never);
   void cache.expire('\ud800');
-  void cache.set('k', 1n);
+  void cache.set('k', Symbol());
   void cache.set('k', 1, { jitter: 2 });
   await settle();
   assert.deepEqual(reported, [

@@ -101,7 +101,7 @@ test('the previous value is also kept if the result of a forced load cannot be e
   await assert.rejects(
     read(
       world,
-      cache.getOrLoad('k', () => 1n, forceFresh),
+      cache.getOrLoad('k', () => Symbol(), forceFresh),
     ),
     { code: 'VALUE' },
   );

@@ -209,23 +209,6 @@ test('a loader runs in the async context of its caller, also during a background
   assert.deepEqual(seen, ['ann', 'bob']);
 });
 
-test('a value that is loaded while bypassing the cache equals one that is read from the cache', async () => {
-  const world = new CacheWorld();
-  const cache = world.cache();
-  world.failure = new ClientError('NOT_CONNECTED', 'no node');
-  const load = () => ({ at: new Date(0), none: undefined });
-  assert.deepEqual(await read(world, cache.getOrLoad<unknown>('k', load)), {
-    at: '1970-01-01T00:00:00.000Z',
-  });
-  await assert.rejects(
-    read(
-      world,
-      cache.getOrLoad<unknown>('n', () => 1n),
-    ),
-    { code: 'VALUE' },
-  );
-});
-
 test('a caller whose signal aborts stops waiting, and the load continues', async () => {
   const world = new CacheWorld();
   const cache = world.cache();

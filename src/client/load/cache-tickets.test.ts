@@ -205,7 +205,7 @@ describe('getOrTicket', () => {
       /wait must be a duration from 0 to 60000 ms/,
     );
     await assert.rejects((await ticketFor(world, cache)).set(1, { tll: 5 } as never), /Did you mean ttl\?/);
-    await assert.rejects((await ticketFor(world, cache)).set(1n), { code: 'VALUE' });
+    await assert.rejects((await ticketFor(world, cache)).set(Symbol()), { code: 'VALUE' });
     assert.equal(await (await ticketFor(world, cache)).set(1), true);
   });
 });

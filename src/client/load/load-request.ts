@@ -5,6 +5,7 @@ import { type GracePeriods, NO_GRACE } from '../freshness/stale-values.pure.js';
 import type { LoadPermit } from '../limit/load-permit.js';
 import type { Outcome, OutcomeListener } from '../observe/outcomes.js';
 import type { ResolvedLoadOptions } from '../options/call-options.js';
+import type { Restored } from '../values/restored.js';
 import type { Lineage } from './lineage.pure.js';
 import type { LoadBatch } from './load-batch.js';
 import type { NestedWait } from './load-cycles.js';
@@ -32,7 +33,7 @@ export interface LoadContext<T = unknown> {
   /** A signal that aborts when the loader has run for `hardTimeout`. Pass it to your database client or to `fetch`. */
   readonly signal: AbortSignal;
   /** The previous value of the key, or `undefined` if the cache does not have one. */
-  readonly stale: T | undefined;
+  readonly stale: Restored<T> | undefined;
   /**
    * How long the loaded value stays fresh. This property is initially the `ttl` option of the call, and the loader may
    * change it. If it is 0 or less, the value is returned but not stored.

@@ -28,7 +28,7 @@ import {
   type ReadMode,
 } from '../../engines/index.js';
 import { type GracePeriods, maxWaitMs, servesIfError } from '../freshness/stale-values.pure.js';
-import { noteUnreadable, readAnswer, type Stored } from '../values/stored-value.js';
+import { noteReloaded, readAnswer, type Stored } from '../values/stored-value.js';
 import { MAX_AWAITED_LOADS } from './contended-keys.pure.js';
 import type { GetOrLoad } from './get-or-load.js';
 import { STALE } from './lineage.pure.js';
@@ -173,7 +173,7 @@ export class Miss {
     const stale = readAnswer(codec, answer, schema);
     if (stale === undefined && !this.#wasUnreadable) {
       this.#wasUnreadable = true;
-      noteUnreadable(codec, this.#load.key, answer, schema);
+      noteReloaded(codec, this.#load.key, answer, schema);
     }
     return stale;
   }

@@ -32,6 +32,7 @@ import {
   type ResolvedLoadOptions,
   resolveLoadOptions,
 } from '../options/call-options.js';
+import type { Restored } from '../values/restored.js';
 import { checkSchema, readAnswer } from '../values/stored-value.js';
 import type { LoadLease } from './lease-holder.js';
 import { lineageOfHit, STALE } from './lineage.pure.js';
@@ -49,7 +50,7 @@ import type { NestedReads } from './nested-reads.js';
  */
 export interface Ticket<T = unknown> {
   /** The previous value of the key, or `undefined` if the cache does not have one. */
-  readonly stale: T | undefined;
+  readonly stale: Restored<T> | undefined;
   /**
    * Stores a value, unless the key or one of the value's tags has been written or invalidated since the miss. A ticket
    * can be used once, and expires after `hardTimeout`, or after a minute at the latest. You do not have to await the
@@ -68,7 +69,7 @@ export interface Ticket<T = unknown> {
 /** The result of `cache.getOrTicket()`: a value after a hit, or a ticket after a miss. */
 export interface ValueOrTicket<T = unknown> {
   /** The cached value. It is `undefined` after a miss, and if the entry was stored by `ctx.notFound()`. */
-  readonly value: T | undefined;
+  readonly value: Restored<T> | undefined;
   /** The ticket after a miss, or `undefined` after a hit. */
   readonly ticket: Ticket<T> | undefined;
 }

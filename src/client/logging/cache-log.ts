@@ -98,7 +98,7 @@ function logFailures(events: Events, log: LimitedLog): void {
 
 function logAdvice(events: Events, log: LimitedLog): void {
   events.on('lossyValue', ({ key, path, kind, becomes }) => {
-    const text = `The serializer changes the value of ${quoted(key)}: ${path || 'the value'} (${kind}) becomes ${becomes}. Store plain data, or set the serializer option to one that preserves this type.`;
+    const text = `JSON changes the value of ${quoted(key)}: ${path || 'the value'} (${kind}) becomes ${becomes}. Store plain data, or use the default serializer.`;
     log.add(`lossy ${kind}`, 'warn', () => text);
   });
   events.on('busyKey', ({ key, by, node }) => {

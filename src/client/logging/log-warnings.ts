@@ -15,7 +15,6 @@ const LOGGED_AS_EVENTS: ReadonlySet<unknown> = new Set([
   'NUTHATCH_UNAWAITED_REJECTION',
   'NUTHATCH_UNREACHABLE',
   'NUTHATCH_REGION_UNREACHABLE',
-  'NUTHATCH_LOSSY_VALUE',
 ]);
 
 /** The log of each open cache that has a logger. All of them share one listener. */

@@ -100,7 +100,10 @@ test('values in the near cache are deeply immutable with any serializer', () => 
     if (value instanceof Map) assert.throws(() => value.set('another', 1), TypeError);
     if (serializer === jsonSerializer) continue;
     const bytes = { value: [new Uint8Array(1)], data: undefined };
-    assert.equal(near.share(bytes), undefined, 'bytes cannot be frozen, so readers cannot share them');
+    assert.ok(
+      'copy' in Object(near.share(bytes)?.handle),
+      'bytes cannot be frozen, so each reader gets a clone',
+    );
   }
 });
 

@@ -1,7 +1,7 @@
 /** Prepares a value so that each reader of the near cache can get a clone of it. */
 
-import { decodeOrString, jsonSerializer, ownData, type Serializer } from '../../engines/index.js';
-import { templateOf } from '../values/json-template.js';
+import { decodeOrString, ownData, type Serializer } from '../../engines/index.js';
+import { builtInTemplateOf, isBuiltIn } from '../values/stored-value.js';
 
 /** The memory overhead of the object that wraps a serialized value. */
 const WRAPPER_BYTES = 64;
@@ -13,7 +13,7 @@ export interface ValueTemplate {
 }
 
 /**
- * A JSON value is cloned directly if that takes at most `maxBytes`. Otherwise, each reader decodes the serialized value.
+ * A value of a built-in serializer is cloned directly if that takes at most `maxBytes`. Otherwise, each reader decodes the serialized value.
  * Returns undefined if the value cannot be serialized.
  *
  * @param data The serialized value, if the cache has decoded it itself.
@@ -25,7 +25,7 @@ export function valueTemplateOf(
   maxBytes: number,
 ): ValueTemplate | undefined {
   // A value that consists of many small objects takes several times as much memory as its JSON.
-  const template = serializer === jsonSerializer ? templateOf(value, maxBytes) : undefined;
+  const template = isBuiltIn(serializer) ? builtInTemplateOf(value, data, maxBytes) : undefined;
   try {
     return template ?? new SerializedValue(data ?? serializer.encode(value), serializer);
   } catch {

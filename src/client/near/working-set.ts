@@ -15,7 +15,6 @@ import {
   eventClock,
   type HitConfirmer,
   isTagName,
-  jsonSerializer,
   type KeptValues,
   leaseClock,
   processWide,
@@ -29,6 +28,7 @@ import { stringBytes } from '../values/heap-bytes.pure.js';
 import { templateOf } from '../values/json-template.js';
 import type { ReadValue } from '../values/read-value.pure.js';
 import type { Schema } from '../values/schema.js';
+import { isPlainJson } from '../values/stored-value.js';
 import { Admission } from './admission.pure.js';
 import { NearCache } from './near-cache.pure.js';
 import { addStats } from './near-entry.pure.js';
@@ -260,7 +260,7 @@ export class WorkingSet implements KeptValues {
   /** Keeping the text of a JSON value would not pay, because parsing is most of what a read costs. */
   #templateOf(value: object, data: ReadValue['data']): ValueTemplate | undefined {
     const { serializer } = this.#options;
-    if (serializer === jsonSerializer) return templateOf(value, MAX_VALUE_BYTES);
+    if (isPlainJson(serializer, data)) return templateOf(value, MAX_VALUE_BYTES);
     return valueTemplateOf(value, data, serializer, MAX_VALUE_BYTES);
   }
 

@@ -32,9 +32,8 @@ export interface CacheEvents {
   /** Emitted when a loader group is overloaded and rejects a load with `LOAD_SHED`. */
   shed: { readonly key: string; readonly group: string };
   /**
-   * Emitted when `jsonSerializer` or `structuredSerializer` cannot store a value unchanged. For example, JSON turns a
-   * `Date` into a string. Only a sample of the values is checked, and each `kind` is reported once. If there is no
-   * listener, the process emits a warning instead.
+   * Emitted if you have chosen `jsonSerializer`, and it cannot store a value unchanged. For example, JSON turns a `Date`
+   * into a string. Only a sample of the values is checked, and each `kind` is reported once.
    */
   lossyValue: {
     /** The key under which the value was stored. */

@@ -4,18 +4,12 @@
  */
 
 import { BYTE_SIZE_FORMS, type ByteSize, byteCount, type Duration } from '../../base/index.js';
-import {
-  type CacheConnection,
-  checkObject,
-  jsonSerializer,
-  RESERVED,
-  type Serializer,
-  shown,
-} from '../../engines/index.js';
+import { type CacheConnection, checkObject, RESERVED, type Serializer, shown } from '../../engines/index.js';
 import type { BatchWindow } from '../batch/batch-windows.js';
 import { groupDefaults, type LoaderGroupOptions } from '../limit/loader-group.js';
 import { MIN_NEAR_BYTES } from '../near/near-cache.pure.js';
 import type { NearOptions } from '../near/near-values.js';
+import { structuredSerializer } from '../values/structured-serializer.js';
 import type { CacheRegion } from './cache-region.js';
 import {
   checkDuration,
@@ -51,8 +45,8 @@ export interface NearCacheOptions {
   readonly ttl?: Duration;
   /**
    * If true, each reader gets its own clone of a value and may modify it. If false, all readers share one deeply frozen
-   * value. Values that contain bytes cannot be frozen, so the near cache keeps them only if `copy` is true. With a
-   * serializer whose `reads` is `'bytes'`, readers always get clones. Default: `false`.
+   * value, which makes a hit faster. Outside strict mode, JavaScript silently ignores changes to a frozen object. Values
+   * with bytes or instances of classes are always cloned. Default: `true`.
    */
   readonly copy?: boolean;
 }
@@ -113,8 +107,8 @@ export interface CacheBehavior extends LoadOptions {
    */
   readonly groups?: Readonly<Record<string, LoaderGroupOptions>>;
   /**
-   * Converts values to and from their stored form. Use `structuredSerializer` to preserve dates, Maps, Sets, bigints
-   * and bytes. Default: `jsonSerializer`.
+   * Converts values to and from their stored form. `jsonSerializer` stores every value as `JSON.stringify` does, so dates and
+   * classes are lost, although the types of the reads still show them. Default: `structuredSerializer`.
    */
   readonly serializer?: Serializer;
 }
@@ -204,7 +198,7 @@ export function resolveBehavior(
 ): ResolvedBehavior {
   const ms = (name: string, given: Duration | undefined, fallback: number, min: number, max: number) =>
     given === undefined ? fallback : checkDuration(name, given, min, max, problems);
-  const { prefix = '', serializer = jsonSerializer } = options;
+  const { prefix = '', serializer = structuredSerializer } = options;
   // An object is not printed, because it may contain a password.
   if (typeof prefix === 'object' && prefix !== null)
     problems.push('prefix must be a string, but is an object.');
@@ -256,7 +250,7 @@ function resolveNear(
   const { nearTtlMs } = behaviorDefaults;
   if (near === undefined || near === 'hot') {
     const keys = near === undefined ? 'exact' : 'hot';
-    return { maxBytes: HOT_BYTES, ttlMs: nearTtlMs, leasedTtlMs: nearTtlMs, copy: false, keys };
+    return { maxBytes: HOT_BYTES, ttlMs: nearTtlMs, leasedTtlMs: nearTtlMs, copy: true, keys };
   }
   if (typeof near !== 'object' || near === null) {
     problems.push(
@@ -276,7 +270,7 @@ function resolveNear(
   const ttlMs =
     near.ttl === undefined ? undefined : checkDuration('near.ttl', near.ttl, 1, MAX_TTL_MS, problems);
   // Byte arrays cannot be frozen, so each reader needs a clone if the serializer uses a binary format.
-  const copy = near.copy === true || serializer?.reads === 'bytes';
+  const copy = near.copy !== false || serializer?.reads === 'bytes';
   return { maxBytes, ttlMs: ttlMs ?? nearTtlMs, leasedTtlMs: ttlMs ?? LEASED_NEAR_TTL_MS, copy, keys: 'all' };
 }
 

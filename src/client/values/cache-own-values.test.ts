@@ -55,7 +55,7 @@ for (const [name, behavior] of Object.entries(behaviors)) {
 }
 
 test('callers share one object if the near cache has frozen it', async () => {
-  const cache = new CacheWorld().cache({ near: { maxBytes: '1mb' } });
+  const cache = new CacheWorld().cache({ near: { maxBytes: '1mb', copy: false } });
   const [a, b] = await Promise.all([1, 2].map(() => cache.getOrLoad('menu', () => ({ items: ['home'] }))));
   assert.ok(a === b && Object.isFrozen(a.items));
 });

@@ -6,7 +6,7 @@ import { test } from 'vitest';
 import { z } from 'zod';
 import type { Cache } from '../cache.js';
 import { CacheWorld, read, settle } from '../cache-world.testkit.js';
-import { ClientError, KeysFailed, type Schema, structuredSerializer } from '../index.js';
+import { ClientError, jsonSerializer, KeysFailed, type Schema } from '../index.js';
 import type { CacheBehavior } from '../options/cache-options.js';
 
 const oldUser = { name: 'Ada Lovelace' };
@@ -212,10 +212,13 @@ test('the schema sees a value as the serializer returns it', async () => {
   const schema = z.object({ at: z.date() });
   const event = { at: new Date(0) };
   const world = new CacheWorld();
-  await assert.rejects(cacheIn(world).cache.part('event:', { schema }).set(1, event), {
-    message: /The JSON serializer has changed the value\. Use a serializer that preserves it/i,
-  });
-  const events = cacheIn(world, { serializer: structuredSerializer }).cache.part('event:', { schema });
+  await assert.rejects(
+    cacheIn(world, { serializer: jsonSerializer }).cache.part('event:', { schema }).set(1, event),
+    {
+      message: /The JSON serializer has changed the value\. Describe the changed value/i,
+    },
+  );
+  const events = cacheIn(world).cache.part('event:', { schema });
   assert.deepEqual(await events.getOrLoad(1, () => event), event);
 });
 

@@ -8,11 +8,15 @@
  *
  * Each object or array starts with its builder, and has a slot for each of its values. JSON has no `undefined`, so that
  * marks a nested object or array. The nested ones follow in their order. Property names are kept in shapes, which all
- * templates share (json-shapes.ts). Clones share only strings and numbers with their template.
+ * templates share (json-shapes.ts). Clones share only primitive values with their template.
+ *
+ * The JSON of the structured format can be a template too. Each of its marked arrays is then built as the value that it encodes.
  */
 import { arrayBytes, isSmallInteger, primitiveBytes, stringBytes } from './heap-bytes.pure.js';
 import { cloneableBytes, cloneJson } from './json-cloner.pure.js';
 import { Builder, buildNext, canGenerateCode, ShapeTable } from './json-shapes.js';
+import { isMarked, type MarkedArray } from './marks.js';
+import { type Decoder, decoderOf, parseMarked } from './structured-reader.js';
 
 export interface JsonTemplate {
   /** The size of the template on the heap, including this object. */
@@ -28,6 +32,8 @@ const TEMPLATE_BYTES = 40;
 /** An array of numbers is kept outside the slots if at least this many of them would each need a heap object. */
 const MIN_UNBOXED_NUMBERS = 4;
 
+const PRIMITIVE_MARKS: ReadonlySet<string> = new Set(['~undefined', '~Number', '~BigInt']);
+
 const digits = /^\d+$/;
 const shapes = new ShapeTable();
 let generatesCode: boolean | undefined;
@@ -40,8 +46,14 @@ let generatesCode: boolean | undefined;
  */
 export function templateOf(value: object, maxBytes: number): JsonTemplate | undefined {
   generatesCode ??= canGenerateCode();
-  const writer = new TemplateWriter(maxBytes);
+  const writer = new TemplateWriter(maxBytes, { decodesMarks: false });
   return (generatesCode ? writer.add(value, 0) : writer.addClone(value)) ? writer.finish() : undefined;
+}
+
+/** Works like `templateOf` for marked data that has been decoded before. An instance that occurs twice also prevents a template. */
+export function markedTemplateOf(text: string, maxBytes: number): JsonTemplate | undefined {
+  const writer = new TemplateWriter(maxBytes, { decodesMarks: true });
+  return writer.add(parseMarked(text) as object, 0) ? writer.finish() : undefined;
 }
 
 class Template implements JsonTemplate {
@@ -90,23 +102,46 @@ const SHAPELESS = new Builder((cursor) => {
   return object;
 });
 
+/** The only slot is a decoder. The list of its items follows. */
+const DECODED = new Builder((cursor) => {
+  cursor.at += 2;
+  return (cursor.slots[cursor.at - 1] as Decoder)(buildNext(cursor) as unknown[]);
+});
+
+/** Dates are so common that they skip the list of items. The only slot is the time. */
+const DATE = new Builder((cursor) => {
+  cursor.at += 2;
+  return new Date(cursor.slots[cursor.at - 1] as number);
+});
+
+/** The only slot is a primitive value that JSON lacks, such as a bigint. */
+const PRIMITIVE = new Builder((cursor) => {
+  cursor.at += 2;
+  return cursor.slots[cursor.at - 1];
+});
+
 /** The only slot is the whole value. This is for processes that forbid generating code. */
 const CLONED = new Builder((cursor) => cloneJson(cursor.slots[1] as object));
 
 /** Writes a template in one pass over a value. The methods that add something return false if there can be no template. */
 class TemplateWriter {
   readonly #maxBytes: number;
+  readonly #decodesMarks: boolean;
   readonly #slots: unknown[] = [];
   /** The size of everything but the array of slots. */
   #bytes = TEMPLATE_BYTES;
 
-  constructor(maxBytes: number) {
+  constructor(maxBytes: number, { decodesMarks }: { readonly decodesMarks: boolean }) {
     this.#maxBytes = maxBytes;
+    this.#decodesMarks = decodesMarks;
   }
 
   add(value: object, depth: number): boolean {
     if (depth > MAX_DEPTH) return false;
-    return Array.isArray(value) ? this.#addArray(value, depth) : this.#addObject(value, depth);
+    if (!Array.isArray(value)) return this.#addObject(value, depth);
+    return this.#decodesMarks && isMarked(value)
+      ? this.#addMarked(value, depth)
+      : this.#addArray(value, depth);
   }
 
   addClone(value: object): boolean {
@@ -119,6 +154,20 @@ class TemplateWriter {
   finish(): Template {
     // An array that has grown has spare capacity, and its copy has none.
     return new Template(this.#slots.slice(), this.#bytes + arrayBytes(this.#slots.length));
+  }
+
+  #addMarked(list: MarkedArray, depth: number): boolean {
+    const [mark, ...items] = list;
+    const decode = decoderOf(list);
+    if (decode === undefined) return false;
+    if (mark !== '~Date' && !PRIMITIVE_MARKS.has(mark)) {
+      this.#slots.push(DECODED, decode);
+      return this.#addArray(items, depth);
+    }
+    const slot = mark === '~Date' ? Number(decode(items)) : decode(items);
+    this.#slots.push(mark === '~Date' ? DATE : PRIMITIVE, slot);
+    this.#bytes += primitiveBytes(slot);
+    return this.#hasRoom(0);
   }
 
   #addArray(items: readonly unknown[], depth: number): boolean {

@@ -1,4 +1,4 @@
-/** A value that has been read or loaded, together with its serialized form if the cache has that. */
+/** A value that has been read or loaded, together with its serialized form. Only plain JSON may lack that form. */
 export interface ReadValue {
   readonly value: unknown;
   readonly data: string | Uint8Array | undefined;

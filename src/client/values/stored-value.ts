@@ -17,6 +17,8 @@ import { isUint8Array } from '../../base/index.js';
 import {
   type Answer,
   asRead,
+  asStored,
+  CacheSerializer,
   ClientError,
   type CounterOptions,
   dataToString,
@@ -31,8 +33,10 @@ import {
 import { refreshLeadMs } from '../freshness/early-refresh.pure.js';
 import { type GracePeriods, retainedMs } from '../freshness/stale-values.pure.js';
 import type { Reporter } from '../observe/reporter.js';
+import { UnknownClass } from './classes.js';
 import { cloneJson } from './json-cloner.pure.js';
-import { type JsonTemplate, templateOf } from './json-template.js';
+import { type JsonTemplate, markedTemplateOf, templateOf } from './json-template.js';
+import { hasMark } from './marks.js';
 import type { ReadValue } from './read-value.pure.js';
 import { fits, mismatchOf, type Schema } from './schema.js';
 import { structuredSerializer } from './structured-serializer.js';
@@ -45,9 +49,10 @@ export interface ValueCodec {
   readonly prefix: string;
   readonly tagRoom: TagRoom;
   readonly serializer: Serializer;
-  /** True if the engine returns values in serialized form, and the cache decodes them itself. */
+  /** True for a serializer of the application. The engine then returns values in serialized form, and the cache decodes them. */
   readonly decodes: boolean;
-  readonly losses: ValueLosses;
+  /** It exists only for `jsonSerializer`. */
+  readonly losses: ValueLosses | undefined;
   readonly reporter: Reporter;
   /**
    * The longest lifetime that this cache has given to any value. It includes the period in which the value may be
@@ -91,23 +96,33 @@ export interface Stored extends ReadValue {
   forReader(use?: ValueUse): unknown;
 }
 
-/** Makes the clones of one JSON value, and switches to a template if many readers need one. */
-class JsonClones<Source> {
-  readonly #clone: (source: Source) => object;
-  readonly #source: Source;
+/** Makes the clones of one value, and switches to a template if many readers need one. */
+class Clones {
+  readonly #clone: () => object;
+  readonly #createTemplate: (clone: object, maxBytes: number) => JsonTemplate | undefined;
   #count = 0;
   #template: JsonTemplate | undefined;
 
-  constructor(clone: (source: Source) => object, source: Source) {
+  constructor(clone: () => object, createTemplate = templateOf) {
     this.#clone = clone;
-    this.#source = source;
+    this.#createTemplate = createTemplate;
   }
 
   next(): unknown {
     if (this.#template !== undefined) return this.#template.copy();
-    const clone = this.#clone(this.#source);
-    if (++this.#count === CLONES_BEFORE_TEMPLATE) this.#template = templateOf(clone, MAX_TEMPLATE_BYTES);
+    const clone = this.#clone();
+    if (++this.#count === CLONES_BEFORE_TEMPLATE)
+      this.#template = this.#createTemplate(clone, MAX_TEMPLATE_BYTES);
     return clone;
+  }
+}
+
+/** What the engine returns for marked data. The cache decodes that itself, because it keeps the text in order to make clones. */
+class MarkedText {
+  readonly text: string;
+
+  constructor(text: string) {
+    this.text = text;
   }
 }
 
@@ -116,7 +131,7 @@ class Parsed implements Stored {
   readonly value: unknown;
   readonly data = undefined;
   isFrozen = false;
-  #clones: JsonClones<object> | undefined;
+  #clones: Clones | undefined;
 
   constructor(value: unknown) {
     this.value = value;
@@ -125,9 +140,14 @@ class Parsed implements Stored {
   forReader(use: ValueUse = 'shared'): unknown {
     const { value } = this;
     if (use === 'exclusive' || this.isFrozen || typeof value !== 'object' || value === null) return value;
-    this.#clones ??= new JsonClones(cloneJson, value);
+    this.#clones ??= clonesOfJson(value);
     return this.#clones.next();
   }
+}
+
+/** Split out of `forReader` so that a read without a clone allocates no closure. */
+function clonesOfJson(value: object): Clones {
+  return new Clones(() => cloneJson(value));
 }
 
 /**
@@ -139,7 +159,7 @@ class Decoded implements Stored {
   isFrozen = false;
   readonly #serializer: Serializer;
   #isTaken = false;
-  #clones: JsonClones<string> | undefined;
+  #clones: Clones | undefined;
 
   /** Throws if the serializer cannot decode the data. */
   constructor(data: string | Uint8Array, serializer: Serializer) {
@@ -155,19 +175,46 @@ class Decoded implements Stored {
   }
 
   #clone(): unknown {
-    if (this.#serializer !== jsonSerializer || typeof this.value !== 'object' || this.value === null)
-      return this.#serializer.decode(ownData(this.data));
-    this.#clones ??= new JsonClones(JSON.parse, this.data as string);
+    const serializer = this.#serializer;
+    if (!isBuiltIn(serializer) || typeof this.value !== 'object' || this.value === null)
+      return serializer.decode(ownData(this.data));
+    const text = this.data as string;
+    this.#clones ??= new Clones(
+      () => serializer.decode(text) as object,
+      (clone, maxBytes) => builtInTemplateOf(clone, text, maxBytes),
+    );
     return this.#clones.next();
   }
 }
 
-/**
- * Returns true for the built-in serializers. These serializers are known to store integers as decimal digits. The cache
- * also checks their values for lossy conversions (value-losses.ts).
- */
+/** Returns true for the built-in serializers. They store plain data as JSON, and therefore integers as decimal digits. */
 export function isBuiltIn(serializer: Serializer): boolean {
   return serializer === jsonSerializer || serializer === structuredSerializer;
+}
+
+/** Returns true if a value is a result of `JSON.parse`. `data` is that of its `ReadValue`. */
+export function isPlainJson(serializer: Serializer, data: ReadValue['data']): boolean {
+  return isBuiltIn(serializer) && (data === undefined || !hasMark(data as string));
+}
+
+/** Returns the template of a value that a built-in serializer has decoded. `data` is that of its `ReadValue`. */
+export function builtInTemplateOf(
+  value: object,
+  data: ReadValue['data'],
+  maxBytes: number,
+): JsonTemplate | undefined {
+  return typeof data === 'string' && hasMark(data)
+    ? markedTemplateOf(data, maxBytes)
+    : templateOf(value, maxBytes);
+}
+
+/** Returns the serializer with which the engine decodes the values in its replies. It parses only plain JSON. */
+export function engineSerializerOf(serializer: Serializer): Serializer {
+  if (!isBuiltIn(serializer)) return asStored(serializer);
+  if (serializer === jsonSerializer) return new CacheSerializer(serializer);
+  const decode = (data: string | Uint8Array): unknown =>
+    hasMark(data as string) ? new MarkedText(data as string) : jsonSerializer.decode(data);
+  return new CacheSerializer({ ...serializer, decode });
 }
 
 /** Returns true if `readAnswer` may run a serializer or a schema of the application, which need their caller's async context. */
@@ -190,8 +237,8 @@ export function readAnswer(
 
 function decodeAnswer(codec: ValueCodec, answer: Answer): Stored | undefined {
   const { value, loadMs } = answer;
-  if (codec.decodes && value !== undefined) {
-    const data = value as string | Uint8Array;
+  const data = dataOf(codec, value);
+  if (data !== undefined) {
     const counter = loadMs === 0 ? integerIn(data) : undefined;
     try {
       const decoded = new Decoded(data, codec.serializer);
@@ -202,6 +249,12 @@ function decodeAnswer(codec: ValueCodec, answer: Answer): Stored | undefined {
   }
   if (!(value instanceof Unreadable)) return new Parsed(value);
   return loadMs > 0 ? undefined : new Parsed(value.text);
+}
+
+/** Returns the data in the value of an answer, or `undefined` if the engine has already tried to decode it. */
+function dataOf(codec: ValueCodec, value: unknown): string | Uint8Array | undefined {
+  if (codec.decodes) return value as string | Uint8Array | undefined;
+  return value instanceof MarkedText ? value.text : undefined;
 }
 
 /** Returns the integer in an answer together with its encoded data, or `undefined` if the value is not an integer. */
@@ -244,7 +297,7 @@ export function unreadableError(
   if (value instanceof Unreadable) cause = value.cause;
   else {
     try {
-      serializer.decode(ownData(value as string | Uint8Array));
+      serializer.decode(ownData(dataOf(codec, value) as string | Uint8Array));
     } catch (error) {
       cause = error;
     }
@@ -267,6 +320,18 @@ export function noteUnreadable(
 ): void {
   const key = codec.reporter.keyOf(name);
   codec.reporter.cacheError('read', key, unreadableError(codec, key, answer, schema));
+}
+
+/** Works like `noteUnreadable` for a value that is about to be reloaded. An unknown class is no error, since the load introduces it. */
+export function noteReloaded(
+  codec: ValueCodec,
+  name: string,
+  answer: Answer,
+  schema: Schema | undefined,
+): void {
+  const key = codec.reporter.keyOf(name);
+  const error = unreadableError(codec, key, answer, schema);
+  if (!(error.cause instanceof UnknownClass)) codec.reporter.cacheError('read', key, error);
 }
 
 export function storedAs({ serializer }: ValueCodec, { data, isAbsent }: Payload): Stored {
@@ -296,7 +361,7 @@ export function encodeLoaded(
   const { stored, data } = roundTrip(serializer, key, loaded);
   // The load time must be at least 1 ms, because 0 marks values that were not stored by a cache.
   const leadMs = Math.max(1, Math.ceil(refreshLeadMs(loadMs, freshMs)));
-  if (isBuiltIn(serializer) && !isAbsent) codec.losses.stored(key, value);
+  if (!isAbsent) codec.losses?.stored(key, value);
   const names = tagNames(codec.prefix, tags);
   const ttlMs = Math.min(retainedMs(freshMs, grace), loaded.leftMs ?? Number.POSITIVE_INFINITY);
   return {
@@ -321,7 +386,7 @@ export function checkSchema(
   const cause = mismatchOf(schema, roundTrip(serializer, key, { value, isAbsent: false }).stored.value);
   if (cause === undefined) return;
   const hint = fits(schema, value)
-    ? ` The ${serializer.name} serializer has changed the value. Use a serializer that preserves it, such as \`structuredSerializer\` for dates, or describe the changed value in the schema.`
+    ? ` The ${serializer.name} serializer has changed the value. Describe the changed value in the schema, such as the result of toJSON, or use a serializer that preserves it.`
     : '';
   const message = `The new value of '${key}' is not stored, because the schema rejects it. ${sentenceOf(cause)}${hint}`;
   throw new ClientError('VALUE', message, { cause });
@@ -348,7 +413,7 @@ function roundTrip(
     const why = sentenceOf(cause);
     const remedy =
       serializer === jsonSerializer && why.includes('BigInt')
-        ? ' Use `structuredSerializer` to store bigints.'
+        ? ' The default serializer stores bigints.'
         : '';
     const message = `The ${serializer.name} serializer cannot encode the value of '${key}': ${why}${remedy}`;
     throw new ClientError('VALUE', message, { cause });

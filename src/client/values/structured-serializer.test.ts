@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
+import { runInNewContext, runInThisContext } from 'node:vm';
 import fc from 'fast-check';
-import { test } from 'vitest';
+import { test, vi } from 'vitest';
 import { jsonSerializer } from '../../engines/values/serializer.js';
 import { structuredSerializer } from './structured-serializer.js';
 
@@ -55,6 +56,7 @@ test('restores arbitrary values, and stays compatible with plain JSON', () => {
     withMap: true,
     withSet: true,
     withTypedArray: true,
+    withNullPrototype: true,
     withSparseArray: false,
     values: [
       fc.anything(),
@@ -92,27 +94,20 @@ test('preserves the built-in type, the cause and the extra properties of an erro
     Object.assign(new Error(), { name: 'ByHand' }),
   ]) {
     const read = roundTrip({ error }) as { error: Error };
-    assert.ok(read.error instanceof Error);
+    assert.equal(read.error.constructor, error.constructor);
     assert.equal(String(read.error), String(error));
     assert.equal(read.error.stack, error.stack);
     assert.deepEqual(read.error.cause, error.cause);
     assert.deepEqual(Object.keys(read.error), Object.keys(error));
-    assert.equal(read.error instanceof TypeError, error instanceof TypeError);
     assert.deepEqual(Reflect.get(read.error, 'errors'), Reflect.get(error, 'errors'));
   }
 });
 
-test('stores a class instance as its properties, or as the result of its toJSON', () => {
-  class Point {
-    readonly at = new Date(5);
-    get far(): boolean {
-      return true;
-    }
-  }
+test('stores an object with toJSON as the result of that method', () => {
   class Money {
-    readonly cents = 5n;
+    readonly #cents = 5n;
     toJSON(): unknown {
-      return { cents: this.cents, since: new Date(1) };
+      return { cents: this.#cents, since: new Date(1) };
     }
   }
   class Itself {
@@ -121,45 +116,68 @@ test('stores a class instance as its properties, or as the result of its toJSON'
       return this;
     }
   }
-  assert.deepEqual(
-    roundTrip([new Point(), new Money(), new Itself(), new URL('http://a.b/'), Object('boxed')]),
-    [{ at: new Date(5) }, { cents: 5n, since: new Date(1) }, { id: 1 }, 'http://a.b/', 'boxed'],
-  );
+  const list = Object.assign([1], { toJSON: () => 'list' });
+  assert.deepEqual(roundTrip([new Money(), new Itself(), new URL('http://a.b/'), list]), [
+    { cents: 5n, since: new Date(1) },
+    { id: 1 },
+    'http://a.b/',
+    'list',
+  ]);
 });
 
-test('rejects values that cannot be stored, and gives their path in the error', () => {
+test('preserves the values of another realm, and the dates of fake timers', (t) => {
+  const source = '[new Map([[1, 2]]), new Set([1]), new Date(7), new Uint8Array(1), /a/g, { a: [] }]';
+  assert.deepEqual(roundTrip(runInNewContext(source)), runInThisContext(source));
+  t.onTestFinished(() => void vi.useRealTimers());
+  vi.useFakeTimers({ toFake: ['Date'] });
+  const faked = new Date(5);
+  assert.equal(structuredSerializer.encode(faked), '~["~Date",5]');
+  vi.useRealTimers();
+  assert.equal(structuredSerializer.encode(faked), '~["~Date",5]');
+});
+
+test('writes plain data exactly as JSON.stringify does', () => {
+  const withMethod = { a: 1, [Symbol.for('nodejs.util.inspect.custom')]: () => 'a' };
+  for (const value of [['~Date', 7], { paths: ['~/a'] }, '~', withMethod])
+    assert.equal(structuredSerializer.encode(value), JSON.stringify(value));
+});
+
+test('refuses what it could not restore, with the path and the remedy', () => {
   const circle: Record<string, unknown> = {};
   circle.again = [circle];
   const refused: [unknown, RegExp][] = [
     [
       { user: [{ save: () => 1 }] },
-      /^TypeError: The value at the path user\[0\]\.save is a function, which cannot be stored\.$/,
+      /^The value at the path user\[0\]\.save is a function, which cannot be stored\. Remove it/,
     ],
-    [
-      { 'a b': Symbol('s') },
-      /^TypeError: The value at the path \["a b"\] is a symbol, which cannot be stored\.$/,
-    ],
-    [
-      { row: Promise.resolve(1) },
-      /^TypeError: The value at the path row is a promise \(is an await missing\?\), which cannot be stored\.$/,
-    ],
+    [{ 'a b': Symbol('s') }, /^The value at the path \["a b"\] is a symbol,/],
+    [{ row: Promise.resolve(1) }, /path row is a promise, .* Is an await missing\?$/],
     [
       new Map([['k', new WeakMap()]]),
-      /^TypeError: The value at the path \[0\]\[1\] is a weak collection, which cannot be stored\.$/,
+      /path \[0\]\[1\] is an instance of WeakMap with internal state, .* plain data/,
     ],
-    [() => 1, /^TypeError: The value is a function, which cannot be stored\.$/],
-    [circle, /^TypeError: The value is circular or nested too deeply\.$/],
+    [{ row: { [Symbol('KEY')]: 7 } }, /path row is an object with the property Symbol\(KEY\),/],
+    [{ rows: Object.assign([1], { total: 9 }) }, /path rows is an array with named properties,/],
+    [Object.create({ inherited: 1 }), /whose prototype belongs to no class/],
+    [() => 1, /^The value is a function,/],
+    [circle, /^The value is circular or nested too deeply\./],
   ];
-  for (const [value, message] of refused) {
-    assert.throws(
-      () => structuredSerializer.encode(value),
-      (error) => message.test(String(error)),
-    );
-  }
+  for (const [value, message] of refused)
+    assert.throws(() => structuredSerializer.encode(value), { name: 'TypeError', message });
 });
 
 test('rejects data from other programs or newer versions, and never pollutes prototypes', () => {
-  for (const text of ['~', '~[', '~["~Later",1]', 'no json', '~["~toString"]', '~["~BigInt","x"]']) {
+  for (const text of [
+    '~',
+    '~5',
+    '~[1]',
+    '~["~Ref",0]',
+    '~[',
+    '~["~Later",1]',
+    'no json',
+    '~["~toString"]',
+    '~["~BigInt","x"]',
+  ]) {
     assert.throws(() => structuredSerializer.decode(text), text);
   }
   assert.deepEqual(

@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 import { runInNewContext } from 'node:vm';
 import { test } from 'vitest';
 import { jsonSerializer } from '../../engines/values/serializer.js';
@@ -7,7 +6,6 @@ import type { Cache } from '../cache.js';
 import { CacheWorld, read } from '../cache-world.testkit.js';
 import type { CacheEvents } from '../observe/events.js';
 import { structuredSerializer } from './structured-serializer.js';
-import { inspectInFull } from './value-losses.js';
 
 type LossEvent = CacheEvents['lossyValue'];
 
@@ -54,7 +52,7 @@ test('each kind of value that JSON changes is reported with key and path, and st
     [new Date(7), '', 'Date', 'a string'],
   ];
   for (const [value, path, kind, becomes] of losses) {
-    const cache = world.cache({ prefix: 'p:' });
+    const cache = world.cache({ prefix: 'p:', serializer: jsonSerializer });
     const reported = lossesOf(cache);
     const stored = JSON.parse(JSON.stringify(value));
     assert.deepEqual(
@@ -71,7 +69,7 @@ test('each kind of value that JSON changes is reported with key and path, and st
 
 test('does not report values that JSON preserves, or objects with their own toJSON', async () => {
   const world = new CacheWorld();
-  const cache = world.cache();
+  const cache = world.cache({ serializer: jsonSerializer });
   const reported = lossesOf(cache);
   const kept = [
     { a: 1, b: 'text', c: [true, null, { d: 1.5 }], e: undefined },
@@ -90,16 +88,19 @@ test('does not report values that JSON preserves, or objects with their own toJS
   assert.deepEqual(reported, []);
 });
 
-test('the error for a bigint in JSON recommends structuredSerializer', async () => {
+test('the error for a bigint in JSON recommends the default serializer', async () => {
   const world = new CacheWorld();
   const message =
-    /^The json serializer cannot encode the value of 'k': .*BigInt\. Use `structuredSerializer` to store bigints\.$/;
-  await assert.rejects(read(world, world.cache().set('k', { id: 1n }), 0), { code: 'VALUE', message });
+    /^The json serializer cannot encode the value of 'k': .*BigInt\. The default serializer stores bigints\.$/;
+  await assert.rejects(read(world, world.cache({ serializer: jsonSerializer }).set('k', { id: 1n }), 0), {
+    code: 'VALUE',
+    message,
+  });
 });
 
 test('reports each kind of loss once, even if it comes after an already reported loss in the same value', async () => {
   const world = new CacheWorld();
-  const cache = world.cache();
+  const cache = world.cache({ serializer: jsonSerializer });
   const reported = lossesOf(cache);
   const row = { at: new Date(7), ratio: Number.NaN, price: new Money() };
   for (let i = 0; i < 6; i++) await read(world, cache.set(`k${i}`, [row, row]), 0);
@@ -113,21 +114,6 @@ test('reports each kind of loss once, even if it comes after an already reported
   );
 });
 
-test('a marked value is inspected completely, however large it is and however many values came before it', async () => {
-  const world = new CacheWorld();
-  for (const serializer of [jsonSerializer, structuredSerializer]) {
-    const cache = world.cache({ serializer });
-    const reported = lossesOf(cache);
-    for (let i = 0; i < 101; i++) await read(world, cache.set('k', i), 0);
-    const value = [Buffer.from('a'), ...Array(2_000).fill(0), new Row(new Money())];
-    await read(world, cache.set('k', inspectInFull(value, ['Buffer'])), 0);
-    assert.deepEqual(
-      reported.map(({ kind, path }) => `${kind} at ${path}`),
-      ['Row at [2001]', 'Money at [2001].at'],
-    );
-  }
-});
-
 test('reports nothing for a date with structuredSerializer or with a custom serializer', async () => {
   const world = new CacheWorld();
   for (const serializer of [structuredSerializer, { ...jsonSerializer }]) {
@@ -135,107 +121,5 @@ test('reports nothing for a date with structuredSerializer or with a custom seri
     const reported = lossesOf(cache);
     await read(world, cache.set('k', { at: new Date(7) }), 0);
     assert.deepEqual(reported, []);
-  }
-});
-
-test('structuredSerializer reports subclasses of the types that it preserves, and their contents', async () => {
-  const world = new CacheWorld();
-  const cache = world.cache({ serializer: structuredSerializer });
-  const reported = lossesOf(cache);
-  class Index extends Map {}
-  class Roles extends Set {}
-  class Day extends Date {}
-  const builtIn = runInNewContext('[new Map(), new Set(), new Date(7), new TypeError(), new Uint8Array(1)]');
-  const value = [builtIn, Page.of(new Row(1)), new Index(), new Roles().add(new Money()), new Day()];
-  await read(world, cache.set('k', inspectInFull(value)), 0);
-  assert.deepEqual(
-    reported.map(({ kind, becomes }) => `${kind}: ${becomes}`),
-    [
-      'Page: a plain array',
-      'Row: a plain object',
-      'Index: a plain Map',
-      'Roles: a plain Set',
-      'Money: an object without its methods',
-      'Day: a plain Date',
-    ],
-  );
-});
-
-/** No other test may store this class, because a process warns only once about each kind of loss. */
-class Unheard {
-  of(): void {}
-}
-
-test('emits one process warning for each kind of loss if there is no listener', async () => {
-  const world = new CacheWorld();
-  const warnings: (Error & { code?: string })[] = [];
-  const note = (warning: Error): number => warnings.push(warning);
-  process.on('warning', note);
-  try {
-    const warned = once(process, 'warning');
-    for (const key of ['first', 'second'])
-      await read(world, world.cache().set(key, { at: [new Unheard()] }), 0);
-    await warned;
-    await read(world, world.cache().set('third', { at: [new Unheard()] }), 0);
-    await new Promise((resolve) => setImmediate(resolve));
-    const ours = warnings.filter(({ message }) => message.includes('Unheard'));
-    assert.deepEqual(
-      ours.map(({ code, message, name }) => [name, code, message]),
-      [
-        [
-          'NuthatchWarning',
-          'NUTHATCH_LOSSY_VALUE',
-          "JSON changes the value of 'first': at[0] (Unheard) becomes an object without its methods.",
-        ],
-      ],
-    );
-  } finally {
-    process.off('warning', note);
-  }
-});
-
-test('structuredSerializer preserves dates and Maps, also in the near cache', async () => {
-  const world = new CacheWorld();
-  const value = { at: new Date(7), tags: new Set(['a']), by: new Map([[1, 2n]]), none: undefined };
-  for (const copy of [false, true]) {
-    const near = { maxBytes: '1mb', copy } as const;
-    const [writer, cache] = [0, 1].map(() => world.cache({ serializer: structuredSerializer, near })) as [
-      Cache,
-      Cache,
-    ];
-    assert.deepEqual(
-      await read(
-        world,
-        writer.getOrLoad(`k${copy}`, () => value),
-        0,
-      ),
-      value,
-    );
-    for (let times = 0; times < 3; times++)
-      assert.deepEqual(await read(world, cache.get(`k${copy}`), 0), value);
-    assert.equal(cache.stats().nearHits, 2);
-    const shared = (await read(world, cache.get(`k${copy}`), 0)) as typeof value;
-    if (copy) shared.tags.add('b');
-    else assert.throws(() => shared.tags.add('b'), /near cache/);
-    assert.deepEqual(await read(world, cache.get(`k${copy}`), 0), value);
-  }
-});
-
-test('the near cache keeps values that contain bytes only if `copy` is true', async () => {
-  const world = new CacheWorld();
-  for (const copy of [false, true]) {
-    const cache = world.cache({ serializer: structuredSerializer, near: { maxBytes: '1mb', copy } });
-    const value = { file: Buffer.from('bytes') };
-    for (let times = 0; times < 3; times++) {
-      assert.deepEqual(
-        await read(
-          world,
-          cache.getOrLoad(`bytes${copy}`, () => value),
-          0,
-        ),
-        value,
-      );
-    }
-    assert.equal(cache.stats().nearHits, copy ? 2 : 0);
   }
 });

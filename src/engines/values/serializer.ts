@@ -1,4 +1,4 @@
-/** The `Serializer` interface, the default JSON serializer, and helpers for encoded data. */
+/** The `Serializer` interface, the JSON serializer, and helpers for encoded data. */
 
 /**
  * Converts values to the strings or bytes that the server stores, and back. A freshly loaded value is also encoded and
@@ -43,8 +43,8 @@ export interface Serializer {
 const QUOTE = 34;
 
 /**
- * The default serializer, which stores values as JSON. It has the limitations of `JSON.stringify`: a `Date` becomes a
- * string, a `Map` becomes `{}`, and a bigint cannot be stored. Use `structuredSerializer` for such values.
+ * A serializer that stores every value as JSON, for example so that programs in other languages can read all of them. As in
+ * `JSON.stringify`, a `Date` becomes a string, a `Map` becomes `{}`, an instance loses its class, and a bigint is refused.
  *
  * @example
  * jsonSerializer.encode({ id: 7 }); // '{"id":7}'
