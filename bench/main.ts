@@ -17,6 +17,7 @@ const benches: Record<string, string> = {
   scale: 'how traffic, topology size and planning time grow from 3 to 1,000 simulated nodes',
   tags: 'what tags cost, on a Nuthatch node and on Redis',
   client: 'the client library, compared with ioredis, node-redis, bentocache and cacheable',
+  values: 'what dates and classes add to the CPU time of a read',
   hotkey: 'the traffic on each node when a key becomes hot, compared with ioredis on a Redis Cluster',
   next: 'the Next.js handlers, compared with @trieb.work/nextjs-turbo-redis-cache',
   counts: 'the promises, timers, socket writes, scripts and allocated bytes of a delete and of a miss',

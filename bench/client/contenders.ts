@@ -35,8 +35,8 @@ type Near = NonNullable<CacheOptions['near']>;
 const DEADLINE_MS = 200;
 /** node-redis has a command timeout by default, which costs a timer for each command. This value turns it off. */
 const NO_TIMEOUT = 0;
-/** A near cache that is large enough for all stored values. */
-const ALL_NEAR = { maxBytes: '512mb', ttl: '1h' } as const;
+/** A near cache that is large enough for all stored values, and shares them among its readers. */
+const ALL_NEAR = { maxBytes: '512mb', ttl: '1h', copy: false } as const;
 const NEAR_ITEMS = 1_000_000;
 const NEAR_IN: Partial<Record<ScenarioName, Near>> = { near: ALL_NEAR, hot: 'hot' };
 

@@ -15,7 +15,7 @@ export const cases: Readonly<Record<string, Case>> = {
   'hit at the server': { near: false, keys: 1_000, atOnce: 1 },
   'hit at the server, 50 at a time': { near: false, keys: 1_000, atOnce: 50 },
   'near hit of a hot key': { near: 'hot', keys: 20, atOnce: 1 },
-  'near hit with `maxBytes`': { near: { maxBytes: '64mb' }, keys: 1_000, atOnce: 1 },
+  'frozen near hit': { near: { maxBytes: '64mb', copy: false }, keys: 1_000, atOnce: 1 },
   miss: { near: false, keys: Number.POSITIVE_INFINITY, atOnce: 1 },
   'miss, 50 at a time': { near: false, keys: Number.POSITIVE_INFINITY, atOnce: 50 },
 };

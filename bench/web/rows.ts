@@ -29,7 +29,7 @@ function withDefaults(label: string, server: 'node' | 'valkey', use: Use): Row {
   };
 }
 
-const near = { maxBytes: '64mb' } as const;
+const near = { maxBytes: '64mb', copy: false } as const;
 
 const table = {
   none: { label: 'no cache', needsPostgres: true },
@@ -51,14 +51,18 @@ const table = {
   queries: withDefaults('cached queries', 'node', 'queries'),
   'queries-valkey': withDefaults('cached queries', 'valkey', 'queries'),
   off: { label: 'Nuthatch, `near: false`', server: 'node', nuthatch: { options: { near: false } } },
-  near: { label: 'Nuthatch, `near: { maxBytes }`', server: 'node', nuthatch: { options: { near } } },
+  near: {
+    label: 'Nuthatch, `near: { maxBytes, copy: false }`',
+    server: 'node',
+    nuthatch: { options: { near } },
+  },
   tags: {
-    label: 'Nuthatch, `near: { maxBytes }`, tags',
+    label: 'Nuthatch, `near: { maxBytes, copy: false }`, tags',
     server: 'node',
     nuthatch: { options: { near }, use: 'tags' },
   },
   copy: {
-    label: 'Nuthatch, `near: { maxBytes, copy }`',
+    label: 'Nuthatch, `near: { maxBytes }`',
     server: 'node',
     nuthatch: { options: { near: { ...near, copy: true } } },
   },
@@ -68,12 +72,12 @@ const table = {
     nuthatch: { options: { near: false } },
   },
   'near-valkey': {
-    label: 'Nuthatch on Valkey, `near: { maxBytes }`',
+    label: 'Nuthatch on Valkey, `near: { maxBytes, copy: false }`',
     server: 'valkey',
     nuthatch: { options: { near } },
   },
   'tags-valkey': {
-    label: 'Nuthatch on Valkey, `near: { maxBytes }`, tags',
+    label: 'Nuthatch on Valkey, `near: { maxBytes, copy: false }`, tags',
     server: 'valkey',
     nuthatch: { options: { near }, use: 'tags' },
   },

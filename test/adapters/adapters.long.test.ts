@@ -58,7 +58,7 @@ describe('the adapters', { concurrent: true, ...skipFor(missingRedis() || missin
     (commit) => RELEASES.indexOf(commit) >= RELEASES.indexOf('c261b748'),
   )) {
     test(
-      `the adapters of ${release} and of this release read the values and Buffers of each other`,
+      `the adapters of ${release} and of this release never misread the values and Buffers of each other`,
       skipFor(missingRelease(release)),
       async (t) => {
         const { createCache: createReleased, load } = await buildRelease(release);
@@ -72,19 +72,16 @@ describe('the adapters', { concurrent: true, ...skipFor(missingRedis() || missin
         t.onTestFinished(async () => {
           await Promise.all(caches.map((cache) => cache.close()));
         });
-        caches[0].on('lossyValue', () => {});
         const [released, current] = [new Released(caches[0]), createCacheManager(caches[1])];
         const value = { name: 'logo', bytes: Buffer.from([0, 255]) };
-        // The first release with adapters returns a Buffer in its JSON form.
-        const readByReleased = release === 'c261b748' ? JSON.parse(JSON.stringify(value)) : value;
         await Promise.all([released.set('old', value), current.set('new', value)]);
         assert.deepEqual(await current.mget(['old', 'new']), [value, value]);
-        assert.deepEqual(await released.mget(['old', 'new']), [readByReleased, readByReleased]);
+        assert.deepEqual(await released.mget(['old', 'new']), [value, undefined]);
 
         await Promise.all([released.wrap('old load', () => value), current.wrap('new load', () => value)]);
         await Promise.all(caches.map((cache) => cache.settled()));
         assert.deepEqual(await current.wrap('old load', () => assert.fail()), value);
-        assert.deepEqual(await released.wrap('new load', () => assert.fail()), readByReleased);
+        assert.deepEqual(await released.wrap('new load', () => 'reloaded'), 'reloaded');
 
         const releasedKeyv = await load<{ createKeyvStore: typeof createKeyvStore }>(
           'adapters/keyv/index.js',

@@ -42,7 +42,7 @@ export const nearModes = {
   off: false,
   hot: 'hot',
   all: { maxBytes: '1mb' },
-  copies: { maxBytes: '1mb', copy: true },
+  frozen: { maxBytes: '1mb', copy: false },
 } satisfies Record<string, CacheOptions['near']>;
 
 export type NearMode = keyof typeof nearModes;

@@ -99,7 +99,6 @@ class Run {
         groups: { default: { cap: 4, maxQueuedMs: 30_000 } },
       };
       const cache = createCache(options);
-      cache.on('lossyValue', () => {});
       cache.on('load', ({ key }) => this.checkContext('a listener', key.split(':').at(-2)));
       return cache;
     });

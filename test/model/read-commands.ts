@@ -246,7 +246,7 @@ export function readOperation(
 }
 
 function keepsAll({ setup }: View): boolean {
-  return setup.near === 'all' || setup.near === 'copies';
+  return setup.near === 'all' || setup.near === 'frozen';
 }
 
 function served(entry: model.Entry | undefined, mayBeStale: boolean): model.Entry | undefined {

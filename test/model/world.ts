@@ -1,6 +1,7 @@
 /** The caches of one sequence of commands, and the record of what they did. */
 import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { inspect } from 'node:util';
 import { z } from 'zod';
 import {
   type Cache,
@@ -78,6 +79,14 @@ export interface View {
   readonly setup: Setup['caches'][number];
   /** Whether the view has a schema that rejects integers. */
   readonly rejectsIntegers?: boolean;
+}
+
+class Box {
+  readonly content: unknown;
+
+  constructor(content: unknown) {
+    this.content = content;
+  }
 }
 
 export class World {
@@ -283,7 +292,19 @@ export class World {
   newValue({ kind }: Storing): { id: number; value: Value; real: unknown } {
     const id = ++this.#ids;
     if (kind === 'integer') return { id, value: 1_000 * id, real: 1_000 * id };
-    return { id, value: `#${id}`, real: { id, seenBy: [], ...(kind === 'oversized' && { PADDING }) } };
+    return {
+      id,
+      value: `#${id}`,
+      real: { id, seenBy: [], ...this.#typedPartOf(id), ...(kind === 'oversized' && { PADDING }) },
+    };
+  }
+
+  /** Some values also have a part that JSON would change, if the serializer can restore it. */
+  #typedPartOf(id: number): { typed?: unknown } {
+    const { serializer } = this.setup;
+    if (serializer === 'json' || id % 3 === 0) return {};
+    const typed = new Map([[BigInt(id), new Date(id)]]);
+    return { typed: serializer === 'structured' && id % 3 === 2 ? new Box(typed) : typed };
   }
 
   /** Undefined if the value is too large to be stored. */
@@ -302,10 +323,12 @@ export class World {
   /** The model's form of a value that a read has returned. It changes the value, which no other reader may notice. */
   received(real: unknown): Value | undefined {
     if (real === undefined || typeof real === 'number') return real;
-    const { id, seenBy } = real as { id?: number; seenBy?: string[] };
-    assert.deepEqual(seenBy, [], `a read returned ${JSON.stringify(real).slice(0, 100)}`);
-    if (!Object.isFrozen(seenBy)) (seenBy as string[]).push('an earlier reader');
-    return `#${id as number}`;
+    const { id, seenBy, typed } = real as { id: number; seenBy: string[]; typed?: unknown };
+    assert.deepEqual(seenBy, [], `a read returned ${inspect(real).slice(0, 100)}`);
+    assert.deepEqual(typed, this.#typedPartOf(id).typed);
+    const mayBeFrozen = this.setup.caches.some(({ near }) => near === 'frozen');
+    if (!(mayBeFrozen && Object.isFrozen(seenBy))) (seenBy as string[]).push('an earlier reader');
+    return `#${id}`;
   }
 
   /** Notes a problem unless a traced read has counted one outcome for each of its keys. */

@@ -5,15 +5,7 @@
  * Some of these ORMs ask for Node.js 22 in their manifests, but what the programs use of them also works on Node.js 20.
  */
 import assert from 'node:assert/strict';
-import {
-  cpSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -23,11 +15,11 @@ import { checkout } from '../docs/page.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { startNuthatch, type TestServer } from '../harness/servers.js';
 import { skipFor } from '../harness/skip.js';
-import { generatePrismaClient, missingOrms } from './differential/queries.js';
+import { missingOrms } from './differential/queries.js';
+import { installOrms, ORMS } from './orm-project.js';
 import { PRISMA_SCHEMA, PROGRAMS } from './orms/guide-programs.js';
 import { startServer } from './shop.js';
 
-const ORMS = join(checkout, 'test', 'postgres', 'orms');
 const SCHEMA = `
   CREATE SCHEMA billing;
   CREATE TABLE public.users (id int PRIMARY KEY, name text NOT NULL);
@@ -119,16 +111,7 @@ function nameOf(row: string): string {
 
 /** Installs the ORMs and the built package in a directory, and compiles all programs there. */
 async function buildProject(project: string): Promise<void> {
-  const modules = join(project, 'node_modules');
-  mkdirSync(modules);
-  for (const name of readdirSync(join(ORMS, 'node_modules')))
-    if (!name.startsWith('.')) symlinkSync(join(ORMS, 'node_modules', name), join(modules, name), 'junction');
-  for (const path of ['package.json', 'dist/commonjs'])
-    cpSync(join(checkout, path), join(modules, 'nuthatch', path), { recursive: true });
-  for (const name of ['guide-check.mts', 'cached-check.mts']) cpSync(join(ORMS, name), join(project, name));
-  writeFileSync(join(project, 'package.json'), '{ "type": "module" }');
-  writeFileSync(join(project, 'schema.prisma'), PRISMA_SCHEMA);
-  await generatePrismaClient(project);
+  await installOrms(project, ['guide-check.mts', 'cached-check.mts'], PRISMA_SCHEMA);
   const files = Object.keys(PROGRAMS).map((row) => [`${nameOf(row)}.mts`, sourceOf(row)]);
   for (const [name, source] of files) writeFileSync(join(project, name), source);
   await runNode(project, [...compile, ...files.map(([name]) => name)]);

@@ -28,6 +28,7 @@ interface Wrapper {
   unwrap(): unknown;
 }
 
+/** The result is also true for a `Reference`, which forwards these properties to its entity. */
 export function isEntity(prototype: object): boolean {
   return '__helper' in prototype && '__meta' in prototype;
 }
@@ -56,20 +57,28 @@ export function restoreState(
   return entity;
 }
 
-/** Returns the name and the items of the marked array for a wrapper, or undefined if the object is no wrapper. */
-export function wrapperOf(object: object, prototype: object): [name: string, items: unknown[]] | undefined {
+/**
+ * Returns the name and the items of the marked array for a wrapper, or undefined if the object is no wrapper.
+ *
+ * @param write Encodes what the wrapper contains.
+ */
+export function wrapperOf(
+  object: object,
+  prototype: object,
+  write: (part: unknown) => unknown,
+): [name: string, items: unknown[]] | undefined {
   if (!('isInitialized' in prototype)) return undefined;
   const wrapper = object as Wrapper;
   if ('shouldPopulate' in prototype && 'getItems' in prototype) {
     const items = wrapper.isInitialized() ? wrapper.getItems() : null;
     const isForced = wrapper.shouldPopulate(false) === wrapper.shouldPopulate(true);
     const isPopulated = isForced ? wrapper.shouldPopulate(true) : null;
-    return ['Collection', [classIdOf(prototype), wrapper.owner, items, isPopulated]];
+    return ['Collection', [classIdOf(prototype), write(wrapper.owner), write(items), isPopulated]];
   }
   if (!('unwrap' in prototype && 'loadOrFail' in prototype)) return undefined;
   return 'getEntity' in prototype
-    ? ['Reference', [wrapper.unwrap()]]
-    : ['ScalarReference', [classIdOf(prototype), wrapper.unwrap(), wrapper.isInitialized()]];
+    ? ['Reference', [write(wrapper.unwrap())]]
+    : ['ScalarReference', [classIdOf(prototype), write(wrapper.unwrap()), wrapper.isInitialized()]];
 }
 
 export const WRAPPER_DECODERS: Readonly<Record<string, (items: unknown[]) => unknown>> = {

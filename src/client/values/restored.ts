@@ -70,9 +70,9 @@ type ConvertedParts<T> = T extends Kept
           ? { [P in keyof T]: Converted<T[P]> }
           : T;
 
-/** The compiler infers from the last overload. In Sequelize, that returns `object`, and the one before it has the attributes. */
+/** The compiler infers from the last overload. In Sequelize and Mongoose, only the one before it has the attributes. */
 type FormOf<T> = T extends { toJSON(): infer First; toJSON(): infer Last }
-  ? object extends Last
+  ? keyof Last extends keyof First
     ? First
     : Last
   : unknown;

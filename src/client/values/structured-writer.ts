@@ -179,10 +179,9 @@ class Writer {
   }
 
   #ofMikroOrm(value: object, prototype: object): unknown {
-    if (!isEntity(prototype)) {
-      const wrapper = wrapperOf(value, prototype);
-      return wrapper && this.#inEntity(() => this.#marked(wrapper[0], this.#items(wrapper[1])));
-    }
+    const wrapper = wrapperOf(value, prototype, (part) => this.#inEntity(() => this.part(part)));
+    if (wrapper !== undefined) return this.#marked(...wrapper);
+    if (!isEntity(prototype)) return undefined;
     // An entity needs entities as its relations, whatever form they have chosen.
     if (this.#enclosingEntities === 0 && hasOwnForm(value, prototype)) return undefined;
     checkRestorable(value, prototype);

@@ -202,19 +202,17 @@ test('@Cached accepts numeric keys', async (t) => {
   assert.deepEqual(await app.get(Cache).getMany(['7', '0']), ['order 7', 'first']);
 });
 
-test('wrap keeps hidden fields out of the response to a miss, and every stored class is reported', async (t) => {
+test('a field that an entity hides stays out of the responses to misses and hits', async (t) => {
   class Account {
     name = 'Ada';
     @Exclude() passwordHash = 'private';
   }
-  class Decorated {}
-  class Intercepted {}
   @Controller()
+  @UseInterceptors(ClassSerializerInterceptor)
   class Accounts {
     constructor(@Inject(CACHE_MANAGER) readonly manager: CacheManager) {}
 
     @Get('wrapped')
-    @UseInterceptors(ClassSerializerInterceptor)
     wrapped() {
       return this.manager.wrap('account', () => new Account());
     }
@@ -222,25 +220,37 @@ test('wrap keeps hidden fields out of the response to a miss, and every stored c
     @Get('decorated')
     @Cached()
     async decorated() {
-      return new Decorated();
+      return new Account();
     }
 
     @Get('intercepted')
     @UseInterceptors(CacheInterceptor)
     intercepted() {
-      return new Intercepted();
+      return new Account();
     }
   }
   const app = await start(t, { controllers: [Accounts] });
   await app.listen(0, '127.0.0.1');
-  const kinds: string[] = [];
-  app.get(Cache).on('lossyValue', ({ kind }) => kinds.push(kind));
-  // The cache inspects only a sample of the values that follow these.
-  for (let i = 0; i < 101; i++) await app.get(Cache).set('key', i);
-  const get = async (route: string) => (await fetch(`${await app.getUrl()}/${route}`)).json();
-  assert.deepEqual(await get('wrapped'), { name: 'Ada' });
-  for (const route of ['decorated', 'intercepted']) await get(route);
-  assert.deepEqual(kinds, ['Account', 'Decorated', 'Intercepted']);
+  for (const route of ['wrapped', 'decorated', 'intercepted']) {
+    for (const _ of ['miss', 'hit']) {
+      assert.deepEqual(await (await fetch(`${await app.getUrl()}/${route}`)).json(), { name: 'Ada' }, route);
+      await app.get(Cache).settled();
+    }
+  }
+  assert.equal(app.get(Cache).stats().hits, 3);
+});
+
+test('@Cached refuses to compile for a method whose result changes its type in the cache', async (t) => {
+  @Injectable()
+  class Links {
+    // @ts-expect-error: a URL is stored as a string
+    @Cached()
+    async home() {
+      return { link: new URL('http://shop.test/') };
+    }
+  }
+  const app = await start(t, { providers: [Links] });
+  assert.deepEqual(await app.get(Links).home(), { link: 'http://shop.test/' });
 });
 
 test('wrap remembers errors only if the module has an errorTtl', async (t) => {
