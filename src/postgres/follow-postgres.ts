@@ -42,7 +42,7 @@ export interface FollowOptions {
   readonly name?: string | undefined;
   /**
    * The share of the hits, from 0 to 1, that are compared with the database in order to find stale values. The caller of such a
-   * hit waits while its loader or its query runs again. A stale value only causes a warning, and is counted. Default: 0.
+   * hit waits while its loader or its query runs again. A stale value is deleted and loaded again, and causes a warning. Default: 0.
    */
   readonly verify?: number | undefined;
   /**

@@ -316,11 +316,7 @@ export class SimulatedProcess {
       },
       sizes: () => ask(() => []),
       relations: () => ask((db) => [db.users, db.teams].map(describe)),
-      emitMessages: (prefix, contents) =>
-        ask(
-          (db) =>
-            void commit(db, ...contents.map((content) => ({ kind: 'message', prefix, content }) as const)),
-        ),
+      emitMessage: (prefix, content) => ask((db) => void commit(db, { kind: 'message', prefix, content })),
       snapshot: () => ask((db) => db.snapshot()),
       newTransactionId: () => ask(commit),
       flushedLsn: () => ask((db) => db.lsn),

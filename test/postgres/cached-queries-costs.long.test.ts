@@ -55,7 +55,7 @@ describe('the cost of cached queries', skipFor(missingPostgres), () => {
       const peerPool = await s.startPeer();
       await s.warm(peerPool, 'SELECT name FROM teams WHERE id = $1', 1);
       await untilStanding(s);
-      const spies = (['emitMessages', 'snapshot'] as const).map((name) =>
+      const spies = (['emitMessage', 'snapshot'] as const).map((name) =>
         vi.spyOn(PgDatabase.prototype, name),
       );
       using messages = vi.spyOn(Channel.prototype, 'invalidate');

@@ -74,12 +74,18 @@ export class FollowedValues {
     });
   }
 
-  /** Every way in which a follower may have been set up, with the key under which its reader stores the names of the tables. */
-  get divisions(): { readonly name: string; readonly tagPrefix: string; readonly namesKey: string }[] {
+  /** Every way in which a follower may have been set up, with the key of its tables' names, and the start of the keys of its records. */
+  get divisions(): {
+    readonly name: string;
+    readonly tagPrefix: string;
+    readonly namesKey: string;
+    readonly records: string;
+  }[] {
     return this.followers.flatMap(divisionsOf).map((division) => ({
       name: division.name,
       tagPrefix: tagPrefixOf(division),
       namesKey: namesKeyOf(division.root + division.name),
+      records: `${division.root}${division.name}${FORMAT}-`,
     }));
   }
 

@@ -8,6 +8,7 @@ import { isDenied } from '../../engines/index.js';
 import { revealerFor } from '../../postgres/catalog/digests.js';
 import { tableNamesIn } from '../../postgres/catalog/table-names.pure.js';
 import { meaningsOf } from '../../postgres/reads/explain-tags.pure.js';
+import { secretOfReader } from '../../postgres/setup/reader-secret.js';
 import type { CacheTarget } from '../caches/cache-target.js';
 import { type FollowedKey, FollowedValues } from '../caches/followed-values.js';
 import { Caches, repeatedPrefixNote, reportFailure } from '../caches/open-caches.js';
@@ -138,26 +139,41 @@ async function translate(
 ): Promise<Pick<Entry, 'tags' | 'dependsOn' | 'isBrief' | 'isAged'>> {
   let tags = shown;
   let flags = {};
-  const reveal = revealerFor(key);
   const dependsOn: Dependency[] = [];
-  for (const { name, tagPrefix, namesKey } of followed?.divisions ?? []) {
+  for (const { name, tagPrefix, namesKey, records: start } of followed?.divisions ?? []) {
+    const hasKeyedTags = tags.some((tag) => tag.includes(` ${tagPrefix}`) && /=.*=#/.test(tag));
+    const reveal = revealerFor(key, hasKeyedTags ? await secretAt(start, targets) : undefined);
     const { tables, departures, isUnfollowed, isAged, others } = meaningsOf(tags, name, tagPrefix, reveal);
     tags = others;
     flags = { ...flags, ...(isUnfollowed && { isBrief: true }), ...(isAged && { isAged }) };
     if (tables.size === 0) continue;
-    const records = await Promise.all(targets.map((cache) => cache.peek<Uint8Array>(namesKey)));
-    const names = tableNamesIn(
-      records.map((record) => Buffer.from(record?.value ?? []).toString('latin1')).join(),
-    );
+    const names = tableNamesIn(await textAt(namesKey, targets));
     for (const [oid, rows] of tables)
       dependsOn.push({ oid, table: names.get(oid), rows, hasAllUpdates: departures.has(oid) });
   }
   return { tags, ...flags, ...(dependsOn.length > 0 && { dependsOn }) };
 }
 
+/** Only somebody who may log in to the database gets the secret of a follower, whose records begin with `start`. */
+async function secretAt(start: string, targets: readonly Cache[]): ReturnType<typeof secretOfReader> {
+  const url = process.env['NUTHATCH_POSTGRES_URL']?.trim();
+  if (!url) return undefined;
+  // A serializer may have put quotes or a header around the string.
+  return secretOfReader(url, async (record) => /[\w+/]{80}/.exec(await textAt(start + record, targets))?.[0]);
+}
+
+async function textAt(key: string, targets: readonly Cache[]): Promise<string> {
+  const records = await Promise.all(targets.map((cache) => cache.peek<Uint8Array>(key)));
+  return records.map((record) => Buffer.from(record?.value ?? []).toString('latin1')).join();
+}
+
 function notesOn(entries: readonly Entry[], targets: readonly Cache[]): string[] {
   const unnamed = entries.flatMap(({ dependsOn = [] }) => dependsOn).find(({ table }) => table === undefined);
+  const hasDigests = entries.some(({ dependsOn }) => JSON.stringify(dependsOn ?? []).includes('"#'));
   return [
+    hasDigests
+      ? 'A value that begins with # is a digest, because the cache does not have the values of rows. If NUTHATCH_POSTGRES_URL is set and the application is running, small integers and parts of the key are shown instead.'
+      : [],
     unnamed === undefined
       ? []
       : `The names of the tables are not in the cache, or the serializer has made them unreadable. To look one up, run SELECT ${unnamed.oid}::regclass in the database.`,

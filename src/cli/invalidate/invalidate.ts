@@ -9,7 +9,7 @@ import { type Cache, ClientError } from '../../client/index.js';
 import { hostTime, isDenied, pause } from '../../engines/index.js';
 import { RESULTS } from '../../postgres/catalog/tags.pure.js';
 import { HELD_MS } from '../../postgres/channel/deliveries.pure.js';
-import { QUERY_FORMAT } from '../../postgres/queries/stored-results.pure.js';
+import { QUERY_FORMAT, WITNESS_FORMAT } from '../../postgres/queries/stored-results.pure.js';
 import { FollowedValues, tagsOfFollower } from '../caches/followed-values.js';
 import { Caches, repeatedPrefixNote, reportFailure } from '../caches/open-caches.js';
 import { ExitCode } from '../exit-codes.js';
@@ -73,7 +73,7 @@ async function invalidateFollowed(targets: readonly Cache[], options: Invalidate
   const names = followers.map((name) => `'${name}'`).join(', ');
   print(`${verbOf(options)} ${counted(count, 'followed value')} of ${names}, and all values with maxAge.`);
   const given = [...options.keys, ...options.starts];
-  const ofResults = followers.filter((name) => given.some((key) => key.startsWith(resultsPrefixOf(name))));
+  const ofResults = followers.filter((name) => given.some((key) => isKeyOfResults(key, name)));
   if (ofResults.length > 0) await deleteResults(targets, ofResults, options);
   else if (count === 0) print('To delete the results of cached queries, pass --table or --all.');
   return count;
@@ -103,7 +103,7 @@ async function deleteResults(
   options: InvalidateOptions,
 ): Promise<void> {
   const tags = followers.flatMap((follower) => tagsOfFollower(follower, [RESULTS]));
-  const starts = followers.map((follower) => `${resultsPrefixOf(follower)}witness`);
+  const starts = followers.map((follower) => `${follower}:${WITNESS_FORMAT}:witness`);
   await invalidateTogether(targets, [{ keys: [], tags, starts }], { ...options, kind: 'delete' });
   await untilWitnessesAreRead();
   print(
@@ -111,8 +111,8 @@ async function deleteResults(
   );
 }
 
-function resultsPrefixOf(follower: string): string {
-  return `${follower}:${QUERY_FORMAT}:`;
+function isKeyOfResults(key: string, follower: string): boolean {
+  return [QUERY_FORMAT, WITNESS_FORMAT].some((format) => key.startsWith(`${follower}:${format}:`));
 }
 
 /** After this time, no process serves a result from its memory unless it has read its witness again. */

@@ -33,13 +33,6 @@ export function keysOfSelection({ filters }: Selection, parameters: readonly unk
   return lists.some((keys) => keys.length >= MAX_KEYS) ? TOO_MANY_KEYS : lists;
 }
 
-/** Returns the constants and parameters by which a query finds its rows. */
-export function lookedUpKeys(selections: readonly Selection[], parameters: readonly unknown[]): string[] {
-  return selections.flatMap(({ filters }) =>
-    filters.flatMap((filter) => givenKeys(filter, parameters) ?? []),
-  );
-}
-
 function valuesOf(input: Given, parameters: readonly unknown[]): readonly unknown[] | undefined {
   if (input.kind === 'constant') return [input.value];
   if (input.index >= parameters.length) return undefined;

@@ -4,7 +4,7 @@
  *   VERSION  OID  INDEXED  FACTS
  *
  * The version changes whenever the rest does (see catalog-queries.ts). The last two fields are JSON, and are missing if the table is not
- * published completely. The lines are kept as they are, because earlier versions of the library let PostgreSQL hash the same text.
+ * published completely. The lines are kept as they are, because their hash is part of the stored format `pg1`.
  */
 import { createHash } from 'node:crypto';
 import type { CatalogFacts, ColumnFacts, TableFacts } from './catalog.pure.js';

@@ -1,5 +1,14 @@
-/** Keeps data out of the names of keys. A key of a result, and the value in the tag of a row, are digests. */
+/**
+ * Keeps the values of rows out of tags, which become the names of keys. A value appears in one of two forms:
+ *
+ *   keyed     Ab=#eQJpm-Qs   the start of the secret's ID, and a digest that needs the secret
+ *   unkeyed   #eQJpm-Qs      a SHA-256, from which the value can be guessed. It is used only while a process of 0.1.0 is running.
+ *
+ * Because of the second `=`, a flag takes the tags of another form or secret for those of another column, and so holds them up.
+ */
 import * as crypto from 'node:crypto';
+import { type CatalogFacts, fingerprintOf, type TagForm } from './catalog.pure.js';
+import type { Secret } from './secret.js';
 import { foldCase } from './tags.pure.js';
 
 /** These are 48 bits. A collision only invalidates a value needlessly. */
@@ -18,31 +27,48 @@ export function digestOf(text: string): string {
   );
 }
 
-/** Returns what stands for the value of a column in a tag. */
-export function hideValue(text: string): string {
-  return `#${digestOf(text).slice(0, VALUE_DIGEST_LENGTH)}`;
+export const UNKEYED: TagForm = {
+  name: 'h',
+  hide: (text) => `#${digestOf(text).slice(0, VALUE_DIGEST_LENGTH)}`,
+};
+
+export function keyedWith(secret: Secret): TagForm {
+  const start = `${secret.id.slice(0, 2)}=#`;
+  return {
+    name: `k${secret.id}`,
+    hide: (text) => start + secret.digestOf(text).slice(0, VALUE_DIGEST_LENGTH),
+  };
 }
 
-/** Works like `hideValue`, but lets `explain` show the value. */
-export function hideAndRemember(text: string): string {
-  const digest = hideValue(text);
-  remembered.delete(digest);
-  if (text.length <= MAX_REMEMBERED_LENGTH) remembered.set(digest, text);
-  if (remembered.size > MAX_REMEMBERED) remembered.delete(remembered.keys().next().value as string);
-  return digest;
+/** Returns the form of the tags under an announced fingerprint. It is undefined if that has other facts, or needs another secret. */
+export function formIn(fingerprint: string, facts: CatalogFacts, secret: Secret): TagForm | undefined {
+  return [keyedWith(secret), UNKEYED].find((form) => fingerprintOf(facts, form) === fingerprint);
+}
+
+/** Returns the same form, which also lets `explain` show the values. */
+export function remembering({ name, hide }: TagForm): TagForm {
+  const hideAndRemember = (text: string): string => {
+    const digest = hide(text);
+    remembered.delete(digest);
+    if (text.length <= MAX_REMEMBERED_LENGTH) remembered.set(digest, text);
+    if (remembered.size > MAX_REMEMBERED) remembered.delete(remembered.keys().next().value as string);
+    return digest;
+  };
+  return { name, hide: hideAndRemember };
 }
 
 /**
- * Returns a function that undoes `hideValue` for the values that this process has used recently, the parts of a key, and small
- * integers. It returns any other digest as it is.
+ * Returns a function that finds the value of a digest if this process has used it recently, if it is a part of the key, or if it is a
+ * small integer. It returns any other digest from its `#` on.
  */
-export function revealerFor(key: string): (digest: string) => string {
+export function revealerFor(key: string, secret: Secret | undefined): (digest: string) => string {
   let guessed: Map<string, string> | undefined;
-  const guess = (): Map<string, string> => {
+  const guess = (digest: string): Map<string, string> => {
+    const { hide } = secret === undefined || digest.startsWith('#') ? UNKEYED : keyedWith(secret);
     const parts = [/[^\p{L}\d]+/u, /[:/]/].flatMap((separator) => key.split(separator));
     const integers = Array.from({ length: GUESSED_INTEGERS }, (_, integer) => `${integer}`);
-    return new Map([...parts, ...parts.map(foldCase), ...integers].map((text) => [hideValue(text), text]));
+    return new Map([...parts, ...parts.map(foldCase), ...integers].map((text) => [hide(text), text]));
   };
   return (digest) =>
-    digest.startsWith('#') ? (remembered.get(digest) ?? (guessed ??= guess()).get(digest) ?? digest) : digest;
+    remembered.get(digest) ?? (guessed ??= guess(digest)).get(digest) ?? digest.replace(/^.*=/, '');
 }

@@ -26,7 +26,7 @@ const GAIN_TO_ASK = 2;
 interface Entry {
   readonly tag: string;
   readonly table: string;
-  /** The start of the tags that name other values of the same column. */
+  /** The start of the tags that name other values of the same column, in the same form (see catalog/digests.ts). */
   readonly ofColumn: string | undefined;
 }
 
@@ -88,7 +88,7 @@ function isAffected(tag: string, { tag: written, table, ofColumn }: Entry): bool
   if (!tag.startsWith(table)) return false;
   if (tag.length === table.length || tag === written) return true;
   if (tag[table.length] !== ':' || (tag.length === table.length + 2 && tag.endsWith('*'))) return false;
-  return ofColumn === undefined || !tag.startsWith(ofColumn);
+  return ofColumn === undefined || !tag.startsWith(ofColumn) || tag.includes('=', ofColumn.length);
 }
 
 export class Flags {

@@ -3,7 +3,7 @@
  * promises to confirm no mark before that process has received the deleted tags.
  *
  * A successor has to keep that promise, so there are no grants while an *outsider* could take over the log. That is a process without a
- * channel, such as one of an earlier version. It can become the spare only after one of its marks has been confirmed.
+ * channel. It can become the spare only after one of its marks has been confirmed.
  */
 import { CLOCK_MARGIN, HELD_MS } from './deliveries.pure.js';
 

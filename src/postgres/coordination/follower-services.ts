@@ -1,4 +1,5 @@
 import type { TimeSource } from '../../engines/index.js';
+import type { Secret } from '../catalog/secret.js';
 import type { Channel } from '../channel/channel.js';
 import type { Database } from '../database/database-port.js';
 import type { Problems } from '../problems/current-problems.js';
@@ -14,6 +15,8 @@ export interface FollowerServices {
   readonly database: Database;
   /** The SERVER_IDENTITY of the server to which `url` has led last, or '' before that. The election sets it. */
   primary: string;
+  /** It is a random one until the reader has passed on its own (see shared-secret.ts). */
+  secret: Secret;
   readonly keys: SharedKeys;
   readonly channel: Channel;
   readonly problems: Problems;

@@ -1,8 +1,9 @@
 /**
  * Passes the rows of the NameMap from one process to the others. They have the version that was announced before they were read, so
- * they are at least as new as that. Their JSON is part of the stored format `pg1`.
+ * they are at least as new as that. Their JSON is part of the stored format `pg1`. It is sealed, because it has the source code of
+ * functions, which can contain passwords.
  */
-import { digestOf } from '../catalog/digests.js';
+import type { Secret } from '../catalog/secret.js';
 import type { FollowerServices } from './follower-services.js';
 import { SharedRecord } from './shared-record.js';
 
@@ -11,11 +12,13 @@ const PART_BYTES = 512 * 1024;
 
 export class SharedNames {
   readonly #services: FollowerServices;
+  readonly #secret: Secret;
   readonly #record: SharedRecord;
 
   constructor(services: FollowerServices) {
     this.#services = services;
-    this.#record = new SharedRecord(services, 'names');
+    this.#record = new SharedRecord(services, 'names2', services.secret.boxFor('names'));
+    this.#secret = services.secret;
   }
 
   /** Resolves to the result of `reachQuery`, or to undefined if that is no longer wanted. */
@@ -37,7 +40,7 @@ export class SharedNames {
 
   /** A copy of a database can announce the same version. This is public so that a mutant can override it. */
   versionOf(announcedVersion: string): string {
-    return digestOf(`${this.#services.primary} ${announcedVersion}`);
+    return this.#secret.digestOf(`${this.#services.primary} ${announcedVersion}`);
   }
 
   async #fetch(version: string): Promise<string | undefined> {
@@ -45,13 +48,13 @@ export class SharedNames {
     if (index?.version !== version) return undefined;
     const parts = await Promise.all(index.ids.map((_, at) => this.#record.part(index, at)));
     const text = String(Buffer.concat(parts));
-    return digestOf(text) === index.ids[0] ? text : undefined;
+    return this.#secret.digestOf(text) === index.ids[0] ? text : undefined;
   }
 
   /** The ID of each part is the digest of the whole text. */
   #store(version: string, text: string): Promise<void> {
     const bytes = Buffer.from(text);
-    const ids = new Array<string>(Math.ceil(bytes.length / PART_BYTES)).fill(digestOf(text));
+    const ids = new Array<string>(Math.ceil(bytes.length / PART_BYTES)).fill(this.#secret.digestOf(text));
     return this.#record.store({ version, ids }, (at) =>
       bytes.subarray(at * PART_BYTES, (at + 1) * PART_BYTES),
     );

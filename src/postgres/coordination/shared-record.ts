@@ -2,7 +2,7 @@
  * Passes the result of a costly query from one process to the others. A record takes these keys of the format `pg1`:
  *
  *   NAME:pg1-RECORD         the index, which has the version of the record and the ID of each part
- *   NAME:pg1-RECORD:N       the ID of a part, a space, and its content, compressed and in Base64
+ *   NAME:pg1-RECORD:N       the ID of a part, a space, and its content, compressed, possibly sealed, and in Base64
  *   NAME:pg1-turn:RECORD    exists while a process is asking PostgreSQL
  *
  * Each version overwrites the previous one, so nothing accumulates. A part that is missing, damaged or of another version makes the record
@@ -10,6 +10,7 @@
  */
 import { deflateSync, inflateSync } from 'node:zlib';
 import { pause } from '../../engines/index.js';
+import type { Box } from '../catalog/secret.js';
 import type { FollowerServices } from './follower-services.js';
 import { retryPauses } from './retries.js';
 
@@ -38,8 +39,11 @@ export interface Need {
 export class SharedRecord {
   readonly #services: FollowerServices;
   readonly #name: string;
+  readonly #box: Box | undefined;
 
-  constructor(services: FollowerServices, name: 'descriptions' | 'names') {
+  /** @param box It seals the parts. */
+  constructor(services: FollowerServices, name: 'descriptions' | 'names2', box?: Box) {
+    this.#box = box;
     this.#services = services;
     this.#name = name;
   }
@@ -64,9 +68,11 @@ export class SharedRecord {
 
   /** @throws If the part is missing, damaged or of another version. */
   async part({ ids }: RecordIndex, at: number): Promise<Buffer> {
-    const [id, content] = (await this.#services.keys.record(`${this.#name}:${at}`))?.split(' ') ?? [];
-    if (id !== ids[at]) throw new Error(`The cache lacks part ${at} of the record ${this.#name}.`);
-    return inflateSync(Buffer.from(content, 'base64'), { maxOutputLength: MAX_PART_BYTES });
+    const [id, content = ''] = (await this.#services.keys.record(`${this.#name}:${at}`))?.split(' ') ?? [];
+    const bytes = this.#box === undefined ? Buffer.from(content, 'base64') : this.#box.open(content);
+    if (id !== ids[at] || bytes === undefined)
+      throw new Error(`The cache lacks part ${at} of the record ${this.#name}.`);
+    return inflateSync(bytes, { maxOutputLength: MAX_PART_BYTES });
   }
 
   /**
@@ -84,12 +90,13 @@ export class SharedRecord {
     try {
       for (const [at, id] of ids.entries())
         if (id !== stored?.ids[at])
-          await keys.storeRecord(
-            `${this.#name}:${at}`,
-            `${id} ${deflateSync(contentOf(at)).toString('base64')}`,
-          );
+          await keys.storeRecord(`${this.#name}:${at}`, `${id} ${this.#encode(deflateSync(contentOf(at)))}`);
       await keys.storeRecord(this.#name, [version, ...ids].join(' '));
     } catch {}
+  }
+
+  #encode(bytes: Buffer): string {
+    return this.#box?.seal(bytes) ?? bytes.toString('base64');
   }
 
   async #inTurn(work: () => Promise<void>): Promise<void> {

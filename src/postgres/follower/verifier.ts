@@ -1,6 +1,6 @@
 /**
- * Implements the option `verify`. It compares a sample of the hits with the database, one at a time, and reports a value that has
- * changed without an invalidation. It never changes what is stored, or what a caller gets.
+ * Implements the option `verify`. It compares a sample of the hits with the database, one at a time, and deletes and reports a value
+ * that has changed without an invalidation.
  *
  *   note the entry ──> load ──differs──> catch up ──the entry is still there──> the same again ──> stale
  *
@@ -29,6 +29,7 @@ export interface Check {
   peek(): Promise<Peeked | undefined>;
   /** Resolves to undefined if the result cannot be compared with the entry. */
   load(): Promise<{ readonly value: unknown } | undefined>;
+  discard(): Promise<unknown>;
 }
 
 interface TimedEntry extends Peeked {
@@ -54,14 +55,17 @@ export class Verifier {
     return !this.#isChecking && Math.random() < this.#share * hits;
   }
 
-  /** Never rejects. */
-  async check(check: Check): Promise<void> {
-    if (this.#isChecking) return;
+  /** Resolves to true if the value was stale, so that the caller must not get it. It never rejects. */
+  async check(check: Check): Promise<boolean> {
+    if (this.#isChecking) return false;
     this.#isChecking = true;
     const isStale = await this.#isStale(check).catch(() => undefined);
     this.#isChecking = false;
     if (isStale !== undefined) this.counts.checked++;
-    if (isStale) this.#report(check);
+    if (!isStale) return false;
+    this.#report(check);
+    await check.discard().catch(() => {});
+    return true;
   }
 
   /** This is public so that a mutant can override it. */
@@ -99,7 +103,7 @@ export class Verifier {
 
   #report({ subject, causes }: Check): void {
     this.counts.stale++;
-    const message = `${subject} is stale: the database now gives another result, but no change has invalidated it. ${causes}`;
+    const message = `${subject} is stale: the database now gives another result, but no change has invalidated it. It is being deleted. ${causes}`;
     if (this.#warned.size >= MAX_WARNINGS || this.#warned.has(subject))
       return void this.#follower.around.warn(message);
     this.#warned.add(subject);

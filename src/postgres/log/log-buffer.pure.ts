@@ -39,7 +39,7 @@ export class Batch {
       if (this.marks.size < MAX_PROCESSES || this.marks.has(process)) this.marks.set(process, number);
   }
 
-  /** A transaction has one mark at most, so each of its messages replaces the previous one. */
+  /** A transaction has one mark at most. 0.1.0 writes it as two messages, of which the last one counts. */
   setMark({ process, number, maxCheckAgeMs }: Mark): void {
     this.marks.clear();
     this.marks.set(process, number);

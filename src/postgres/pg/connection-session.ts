@@ -19,7 +19,12 @@ import { MAX_UNREACHED_MS } from '../pools/known-servers.js';
 import { asOwnWork, runOutside } from '../pools/query-contexts.js';
 import type { SessionQuestion } from '../pools/sent-query.js';
 import { type SessionFacts, SessionQuery } from '../pools/session-facts.js';
-import { type PoolSettings, setsOnlyLocally, settingsSetBy } from '../pools/session-settings.pure.js';
+import {
+  mentionsPath,
+  type PoolSettings,
+  setsOnlyLocally,
+  settingsSetBy,
+} from '../pools/session-settings.pure.js';
 import type { OwnQueries } from './own-queries.js';
 import { internalsOf } from './pg-internals.js';
 
@@ -101,13 +106,14 @@ export class ConnectionSession {
   /** Watches the custom settings that a statement sets. Returns true if keys may lack one of them. */
   watchSettings(
     text: string,
-    { maySetSettings }: DescribedText,
+    { maySetSettings, mayChangeSession }: DescribedText,
     parameters: readonly unknown[],
     isInTransaction: boolean,
   ): boolean {
     const hasEnded =
       this.#unnamedSetting === 'transaction' || (this.#unnamedSetting && RESETS_ALL.test(text));
     if (hasEnded && !isInTransaction) this.#unnamedSetting = undefined;
+    if (mayChangeSession) this.#settings.setsPath ||= [text, ...parameters].some(mentionsPath);
     if (!maySetSettings) return false;
     const names = settingsSetBy(text, parameters);
     for (const name of names) this.#settings.watch(name);

@@ -3,6 +3,7 @@ import { override } from '../../client/mutant.testkit.js';
 import { probeOf } from '../analysis/probe.pure.js';
 import { CatalogKeeper } from '../log/catalog-keeper.js';
 import { ConnectionSession } from '../pg/connection-session.js';
+import { TrackedClient } from '../pg/tracked-client.js';
 import { TrackedPool } from '../pg/tracked-pool.js';
 import { Analyses } from './analyses.js';
 import { KnownServers } from './known-servers.js';
@@ -35,6 +36,7 @@ export const trackingMutants = {
   trustsAnyWait: override(QueryContext, 'isExplained', () => () => true),
   /** Rule 10 */
   storesEverything: override(Tracker, 'whyNotStored', () => () => undefined),
+  storesPlainTransactions: override(TrackedClient, 'mayReadPrivateRows', () => () => false),
   /** Rule 11 */
   ignoresDefinitions: override(
     CatalogKeeper,
@@ -65,6 +67,7 @@ export const trackingMutants = {
   ignoresClockParameters: override(Tracker, 'isGivenClock', () => () => false),
   /** Rule 17 */
   sharesAcrossSessions: override(Tracker, 'whyPrivate', () => () => undefined),
+  sharesPlainValues: override(Tracker, 'privacyOfPlain', () => () => undefined),
   trustsSourceCode: override(Tracker, 'readerOfSettings', () => () => undefined),
 };
 

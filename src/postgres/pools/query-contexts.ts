@@ -80,6 +80,11 @@ export class QueryContext {
     this.#load = load;
   }
 
+  /** Returns false for a loader of the plain cache that runs inside this context. */
+  isOf(load: Inheritance): boolean {
+    return load === this.#load;
+  }
+
   /** Runs a loader in this context. */
   run<T>(loader: () => T | Promise<T>): Promise<T> {
     this.isLoading = true;

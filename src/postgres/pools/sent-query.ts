@@ -10,7 +10,7 @@ export interface SentQuery {
   readonly parameters: readonly unknown[];
   /** False unless the text is a single statement that begins like a `SELECT`. */
   readonly isRead: boolean;
-  /** The `startedAt` of the context that has sent the query. */
+  /** The `startedAt` of the context that has sent the query, or 0 if there is none. */
   readonly sender: number;
   /** A result of `nextMoment`. */
   readonly sentAt: number;

@@ -1,11 +1,13 @@
 /**
  * A result that depends on a setting of its session, such as the tenant of row-level security, may be given to other callers only
- * if its key contains the value of that setting. So connections are asked for the settings that the queries of their pool use.
+ * if the option `settingsInKeys` names that setting. So connections are asked for the settings that the queries of their pool use.
  */
 
 import type { OwnQuery } from '../analysis/analysis.pure.js';
 import { ANY_SETTING, LOGIN, ROLE, settingNamed } from '../analysis/settings.pure.js';
 import { tokenize } from '../analysis/tokens.pure.js';
+
+export const SEARCH_PATH = 'search_path';
 
 const MAX_WATCHED = 128;
 const MAX_TUNABLE = 512;
@@ -34,6 +36,8 @@ export class PoolSettings {
   readonly tunable = new Map<string, string>();
   /** True once a query may read a watched setting. Any function can change a setting, so each read of a loader then needs a new answer. */
   areRead = false;
+  /** True once a statement or the options of a connection have chosen a search path. */
+  setsPath = false;
   /** It rises whenever the answers so far lack something. */
   version = 0;
 
@@ -43,7 +47,7 @@ export class PoolSettings {
 
   /** Returns whether connections can report this setting from now on. */
   watch(name: string): boolean {
-    if (name === ROLE || name === LOGIN || this.watched.has(name)) return true;
+    if (name === ROLE || name === LOGIN || name === SEARCH_PATH || this.watched.has(name)) return true;
     if (name === ANY_SETTING || this.hasUnwatched) return false;
     this.version++;
     this.hasUnwatched = this.watched.size >= MAX_WATCHED;
@@ -108,44 +112,28 @@ export function settingsInOptions(options: unknown): string[] {
   );
 }
 
+/** Returns true if a statement, or the options of a connection, may choose the search path. */
+export function mentionsPath(text: unknown): boolean {
+  return typeof text === 'string' && /search_path|\bset\s+(?:\w+\s+)?schema\b/i.test(text);
+}
+
 /**
- * Returns the first setting whose value a key lacks. An empty setting, such as a flag for administrators, needs no place in the
- * key if another setting identifies the tenant or the user.
+ * Returns true if a query could read other rows with another tenant's search path. That holds if a schema can hide the tables of
+ * `public`, or has one of the query's tables.
  *
- * @param values The value of each setting. It is '' if the setting is empty or not set.
- * @param lookedUp The keys by which the query finds its rows. In 'doc:1', the 1 is the document, even if user 1 asks for it.
+ * @param tables Their names begin with their schemas.
  */
-export function missingInKeys(
-  values: ReadonlyMap<string, string>,
-  keys: readonly string[],
-  lookedUp: readonly string[],
-): string | undefined {
-  const set = [...values].filter(([, value]) => value !== '');
-  if (set.length === 0) return [...values.keys()][0];
-  return set.find(([, value]) => {
-    const word = subjectOf(value).toLowerCase();
-    const needed =
-      set.filter(([, other]) => other === value).length +
-      Number(lookedUp.some((key) => key.toLowerCase() === word));
-    return keys.some((key) => countIn(key.toLowerCase(), word) < needed);
-  })?.[0];
-}
-
-/** Supabase and PostgREST set all claims of a token as JSON. */
-function subjectOf(value: string): string {
-  if (!value.startsWith('{')) return value;
-  try {
-    return String(JSON.parse(value).sub || value);
-  } catch {
-    return value;
-  }
-}
-
-/** Counts the occurrences that are not part of a longer word or number. */
-function countIn(key: string, word: string): number {
-  const isBoundary = (at: number): boolean => !/[\p{L}\d]/u.test(key[at] ?? '');
-  let count = 0;
-  for (let at = key.indexOf(word); at !== -1; at = key.indexOf(word, at + word.length))
-    if (isBoundary(at - 1) && isBoundary(at + word.length)) count++;
-  return count;
+export function dependsOnPath(
+  { searchPath, role }: { readonly searchPath: string; readonly role: string },
+  tables: readonly string[],
+): boolean {
+  const schemas = searchPath.split(',').map((name) => name.trim().replaceAll('"', '').toLowerCase());
+  const first = schemas.find((name) => !/^(?:\$user|pg_\w+|)$/.test(name)) ?? 'public';
+  const own = schemas.flatMap((name) =>
+    name === 'public' ? [] : name === '$user' ? role.toLowerCase() : name,
+  );
+  return (
+    first !== 'public' ||
+    tables.some((table) => own.some((name) => table.toLowerCase().startsWith(`${name}.`)))
+  );
 }

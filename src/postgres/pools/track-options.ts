@@ -6,6 +6,7 @@ import type { ReadAnalysis } from '../analysis/analysis.pure.js';
 import { settingNamed } from '../analysis/settings.pure.js';
 import { type Dependency, type DependsOn, isRecord, parseDependsOn } from '../catalog/dependencies.pure.js';
 import { digestOf } from '../catalog/digests.js';
+import { SEARCH_PATH } from './session-settings.pure.js';
 
 /**
  * The options of `followed.track`.
@@ -27,15 +28,15 @@ export interface TrackOptions {
    */
   readonly functions?: Readonly<Record<string, DependsOn>> | undefined;
   /**
-   * The settings of a session that your keys already account for, such as `['app.tenant_id']`. The role is `'current_user'`, and
-   * `'*'` stands for all settings. If a query or a policy reads any other setting, the value is cached only if its key contains
-   * the value of that setting. Default: none.
+   * The settings of a session that your keys account for, such as `['app.tenant_id']`, including the keys of values that are built from
+   * others. The role is `'current_user'`, the search path is `'search_path'`, and `'*'` stands for all settings. If a loader's query or a
+   * policy depends on any other setting, the value is neither cached nor shared. Default: none.
    */
   readonly settingsInKeys?: readonly string[] | undefined;
   /**
    * Your own SQL functions that read no custom setting and no temporary table, such as `['slugify']`. Once a connection has a setting
    * such as `app.user_id`, any other function of yours is assumed to read it. A query that calls one is then not cached on that
-   * connection, and a loader needs the value in its key. Default: none.
+   * connection, and a loader's value only if `settingsInKeys` names the setting. Default: none.
    */
   readonly functionsWithoutSettings?: readonly string[] | undefined;
 }
@@ -119,7 +120,7 @@ export class Declarations {
 
 /** Returns the option `settingsInKeys` with the names that the analysis uses. Call `Declarations.of` first, which checks it. */
 export function settingsIn({ settingsInKeys = [] }: TrackOptions): string[] {
-  return settingsInKeys.flatMap(settingNamed);
+  return settingsInKeys.flatMap((name) => (name === SEARCH_PATH ? name : settingNamed(name)));
 }
 
 function plainName(name: string): string {

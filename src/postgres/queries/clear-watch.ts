@@ -1,7 +1,7 @@
 /**
  * Notices when the results in the cache are deleted by anything other than the reader, such as `cache.clear()`, `nuthatch invalidate`,
- * `FLUSHALL` or the delete of a default tag. All of those also delete one more key, the *witness*, which has the prefix and the default
- * tags of the results. A process reads it whenever it renews its lease, and drops the results in its memory if it has changed.
+ * `FLUSHALL` or the delete of a default tag. All of those also delete one more key, the *witness*, which has the cache's prefix and the
+ * default tags of the results. A process reads it whenever it renews its lease, and drops the results in its memory if it has changed.
  *
  * A `clear` may delete the witness long before the last result. So whoever stores a new witness first invalidates all results.
  */
@@ -29,7 +29,7 @@ export class ClearWatch {
   #retryMs = Number.NEGATIVE_INFINITY;
   #isChecking = false;
 
-  /** @param records A part with the prefix of the results. */
+  /** @param records The part that holds the witnesses. */
   constructor(
     records: Cache,
     tags: readonly string[],

@@ -8,8 +8,10 @@ export function checkOf(
   statement: Statement,
   peek: () => Promise<Peeked<RawResult> | undefined>,
   reload: () => Promise<RawResult | undefined>,
+  discard: Check['discard'],
 ): Check {
   return {
+    discard,
     subject: `The result of the statement ${statement.query}`,
     causes:
       'If it calls a function, check the tables that the option functions lists for that. A LIMIT without a complete ORDER BY can also cause this.',

@@ -26,7 +26,7 @@ export class ResultKeys {
     this.#servers = servers;
   }
 
-  /** Returns the key of a result in memory. Its key in the cache is the digest of this name. */
+  /** Returns the key of a result in memory. Its key in the cache is a keyed digest of this name. */
   nameOf({ read, values, source, session, functions }: KeyInputs): string {
     const functionInputs = functions
       ? `${this.declarationsOf(source)} ${this.hasPrivateState(session)} ${this.tuningOf(session)}`

@@ -10,11 +10,16 @@ import {
   type ValueKeeper,
 } from '../../client/adapter-api.js';
 import type { Cache, Peeked } from '../../client/index.js';
-import { digestOf } from '../catalog/digests.js';
 import type { FollowerServices } from '../coordination/follower-services.js';
 import { ClearWatch } from './clear-watch.js';
 import type { Statement } from './statements.js';
-import { encodeResult, heapBytesOf, QUERY_FORMAT, type TaggedResult } from './stored-results.pure.js';
+import {
+  encodeResult,
+  heapBytesOf,
+  QUERY_FORMAT,
+  type TaggedResult,
+  WITNESS_FORMAT,
+} from './stored-results.pure.js';
 
 /** A result in the memory of this process. */
 export interface KeptResult extends TaggedResult, MemoryEntry {
@@ -60,8 +65,11 @@ export class ResultStore implements ValueKeeper {
     const { tags, ttlMs, jitter } = root.resolveOptions(undefined);
     this.cache = root.partForQueries(prefix, this);
     this.ownTags = tags;
-    this.clears = new ClearWatch(root.partForRecords(prefix.slice(root.part.length)), tags, services, () =>
-      this.memory.drop(undefined),
+    this.clears = new ClearWatch(
+      root.partForRecords(`${services().name}:${WITNESS_FORMAT}:`),
+      tags,
+      services,
+      () => this.memory.drop(undefined),
     );
     this.#services = services;
     this.#shortestMs = ttlMs * (1 - jitter);
@@ -88,8 +96,9 @@ export class ResultStore implements ValueKeeper {
 
   /** Reads a result from the cache, and keeps it in memory. It never rejects. */
   lookUp({ name, hash, statement, maxWaitMs }: Lookup): Promise<Found> {
-    const { time, now } = this.#services();
-    const [key, stamp, startMs] = [digestOf(name), this.memory.stamp(), now()];
+    const { time, now, secret } = this.#services();
+    const box = secret.boxFor(name);
+    const [key, stamp, startMs] = [box.key, this.memory.stamp(), now()];
     const keep = (result: TaggedResult | undefined, freshMs: number | undefined): void => {
       if (result === undefined || freshMs === undefined || !this.mayRecall(now())) return;
       const { fields, rows, tags } = result;
@@ -109,14 +118,14 @@ export class ResultStore implements ValueKeeper {
           ? new Promise((store) => {
               const end = (result?: TaggedResult): void => {
                 if (result !== undefined) context.tags = result.tags.map(this.#services().keys.tagOf);
-                store(result && encodeResult(result));
+                store(result && box.seal(encodeResult(result)));
                 keep(result, this.#shortestMs);
               };
               settle({ turn: { key, end } });
             })
           : undefined;
       const onValue = (value: unknown): void => {
-        const result = isWaiting ? statement.resultIn(value) : undefined;
+        const result = isWaiting ? statement.resultIn(value, box) : undefined;
         keep(result, this.#freshMs.get(key));
         this.#freshMs.delete(key);
         settle({ result });
@@ -132,7 +141,16 @@ export class ResultStore implements ValueKeeper {
     const nowMs = this.#services().now();
     const kept = this.recall(name, nowMs);
     if (kept !== undefined) return { value: kept, state: 'fresh', ms: kept.untilMs - nowMs, leadMs: 0 };
-    const entry = await this.cache.peek(digestOf(name));
-    return entry && { ...entry, value: statement.resultIn(entry.value) };
+    const box = this.#services().secret.boxFor(name);
+    const entry = await this.cache.peek(box.key);
+    return entry && { ...entry, value: statement.resultIn(entry.value, box) };
+  }
+
+  /** Deletes one result. The processes cannot drop it from their memory by its name, so they drop all. */
+  async discard(name: string): Promise<void> {
+    const { secret, channel } = this.#services();
+    await this.cache.delete(secret.boxFor(name).key);
+    this.memory.drop(undefined);
+    await channel.dropEverywhere();
   }
 }

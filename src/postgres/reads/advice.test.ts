@@ -46,14 +46,14 @@ test('POSTGRES_UNFOLLOWED_READ: query the database directly, or make the read th
   );
 });
 
-test('POSTGRES_UNFOLLOWED_LOADER: with earlier nodes, load the page through followPostgres', async () => {
+test('POSTGRES_UNFOLLOWED_LOADER: without barriers, load the page through followPostgres', async () => {
   const world = new PostgresWorld();
   const [app] = await world.start(1);
   const warningsWith = (key: string) =>
     warningsOf('POSTGRES_UNFOLLOWED_LOADER', () => world.finish(app.cache.getOrLoad(key, () => app.user())));
-  assert.deepEqual(await warningsWith('on a current node'), []);
+  assert.deepEqual(await warningsWith('with barriers'), []);
   vi.spyOn(engineOf(app.cache), 'barrierAge').mockImplementation(async () => 'unsupported');
-  assert.match((await warningsWith('on an earlier node')).join(), /through followPostgres too/);
+  assert.match((await warningsWith('without barriers')).join(), /through followPostgres too/);
   await assertFollows(world, app, 1, () => app.followed.getOrLoad('page', () => app.user()));
 });
 

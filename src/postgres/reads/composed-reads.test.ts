@@ -1,4 +1,4 @@
-/** Followed values that are built from each other, where that meets the limit of tags, a lagging reader, and earlier nodes. */
+/** Followed values that are built from each other, where that meets the limit of tags, a lagging reader, and denied barriers. */
 import assert from 'node:assert/strict';
 import { test, vi } from 'vitest';
 import { engineOf } from '../../client/internals.testkit.js';

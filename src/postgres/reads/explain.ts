@@ -20,7 +20,7 @@ export interface FollowedExplanation extends Explanation {
   /**
    * The changes that invalidate the stored value, including those that it has inherited from the reads in its loader. An
    * example is `{ 'public.users': [{ id: ['7'] }], 'public.orders': true }`. Values are strings, text from `dependsOn` is also listed in lower
-   * case. The cache has only a hash of each value, which starts with `#`, and is shown unless the value is part of the key, a small
+   * case. The cache has only a keyed digest of each value, which starts with `#`, and is shown unless the value is part of the key, a small
    * integer, or one that this process has loaded recently. A table is also `true` if each of its updates and deletes counts.
    *
    * It is `'unfollowed'` if the value is cached for a second at most, and `'unknown'` if there is no fresh value, or its
@@ -57,8 +57,8 @@ export async function explain(
   const behind = follower.isTrusted() ? [] : [BEHIND];
   const { tags = 'unknown' } = explanation;
   if (tags === 'unknown') return { ...explanation, dependsOn: 'unknown', reasons: [...behind, NO_VALUE] };
-  const { keys, name } = follower.around;
-  const meanings = meaningsOf(tags, name, keys.tagPrefix, revealerFor(explanation.name));
+  const { keys, name, secret } = follower.around;
+  const meanings = meaningsOf(tags, name, keys.tagPrefix, revealerFor(explanation.name, secret));
   const { dependsOn, reasons } = await dependenciesOf(follower, meanings);
   return {
     ...explanation,

@@ -29,11 +29,12 @@ export async function readAndVerify<T, O extends ReadOptions>(
   const hit = hits[Math.floor(Math.random() * hits.length)];
   const key = keys.find((one) => String(one) === hit);
   if (key === undefined) return result;
-  await verifier.check({
+  const isStale = await verifier.check({
     subject: `The value of '${part}${key}'`,
     causes:
       'Its loader may read a table that dependsOn or the option functions leaves out, or use another cache, or its key may lack an argument of the loader. Check what followed.explain() lists for the key. Rows without ORDER BY can also cause this.',
     peek: () => values.peek(hit),
+    discard: () => values.delete(hit),
     async load() {
       let isPrivate = false;
       const value = await reload(key, { ...options, onOutcome: undefined } as O, () => {
@@ -42,5 +43,5 @@ export async function readAndVerify<T, O extends ReadOptions>(
       return isPrivate ? undefined : { value };
     },
   });
-  return result;
+  return isStale ? read({ ...options, onOutcome: undefined } as O) : result;
 }

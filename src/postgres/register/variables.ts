@@ -21,7 +21,7 @@ const anything: OptionRule = ['anything', () => true];
 const NAMES = {
   cache: ['prefix', 'ttl', 'near', 'connection'],
   follow: ['name', 'maxLag', 'replicas', 'verify', 'channel'],
-  track: ['functions', 'functionsWithoutSettings'],
+  track: ['functions', 'functionsWithoutSettings', 'settingsInKeys'],
 } as const;
 
 /** @throws {ClientOptionsError} If a variable is missing or invalid. */

@@ -97,8 +97,6 @@ export interface SetupTable extends TableName {
   readonly hasKey: boolean;
   /** See `PartFacts`. */
   readonly allowsFull: boolean;
-  /** True if the name of one of its columns suggests a password, a token or a key. */
-  readonly hasSecrets: boolean;
   /** True if the user owns it and may use its schema. */
   readonly mayPublish: boolean;
   /** It is 'no' for all tables unless the publication is usable. */

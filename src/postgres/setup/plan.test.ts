@@ -47,7 +47,6 @@ function table(name: string, facts: Partial<SetupTable> = {}): SetupTable {
     kind: 'table',
     obstacle: null,
     isOfExtension: false,
-    hasSecrets: false,
     published: 'no',
     ...able,
     ...facts,

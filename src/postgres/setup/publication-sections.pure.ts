@@ -10,7 +10,7 @@ import { OUTSIDE_THE_LOG } from '../catalog/table-advice.pure.js';
 import type { Exclusions } from './exclusions.pure.js';
 import { type Names, nameOf, type SetupFacts, type SetupTable } from './facts.pure.js';
 import { ownerSections } from './owner-sections.pure.js';
-import { suspectSections } from './suspect-sections.pure.js';
+import { queueSections } from './queue-sections.pure.js';
 
 /** A statement locks each of its tables, and by default, all sessions together have room for about 6,400 locks. */
 const TABLES_PER_STATEMENT = 500;
@@ -67,7 +67,7 @@ export function publicationSections(facts: SetupFacts, names: Names, exclusions:
   for (const mayPublish of [true, false]) {
     const tables = added.filter((table) => table.mayPublish === mayPublish);
     if (tables.length === 0) continue;
-    const text = `Publish ${counted(tables.length, 'table')}${mayPublish ? '' : ' that another role owns'}. Rows of published tables will lie in the cache, where everybody with access to it can read them. To keep a table or a schema out, pass --exclude NAME.`;
+    const text = `Publish ${counted(tables.length, 'table')}${mayPublish ? '' : ' that another role owns'}. To keep a table or a schema out, pass --exclude NAME.`;
     const lines = alterations(publication, 'ADD', tables);
     sections.push(
       isAllowed && mayPublish
@@ -76,7 +76,7 @@ export function publicationSections(facts: SetupFacts, names: Names, exclusions:
     );
   }
   const refused = added.filter((table) => !(isAllowed && table.mayPublish));
-  sections.push(...ownerSections(facts, names.name, refused), ...suspectSections(added, names));
+  sections.push(...ownerSections(facts, names.name, refused), ...queueSections(added, names));
   for (const [reason, tables] of leftOut)
     sections.push({
       kind: 'note',

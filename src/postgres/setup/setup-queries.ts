@@ -13,8 +13,6 @@ import { HOSTS } from './hosts.pure.js';
 
 const SETTINGS = `('wal_level', 'max_replication_slots', 'max_wal_senders')`;
 
-const SECRET_COLUMN = '(password|passwd|secret|token|(api|access|private)_?key)_?(hash|digest)?$';
-
 /** Finds the administrators' role of a managed host. */
 export const HOST = `SELECT oid, rolname FROM pg_roles WHERE rolname = ANY ('{${Object.keys(HOSTS)}}') ORDER BY rolname LIMIT 1`;
 
@@ -63,8 +61,6 @@ SELECT coalesce(json_agg(json_build_object(
   'hasKey', EXISTS (SELECT FROM pg_index i WHERE i.indrelid = c.oid AND i.indisprimary AND i.indisvalid AND i.indimmediate
     AND NOT EXISTS (SELECT FROM pg_attribute g WHERE ${IS_UNPUBLISHED} AND g.attnum = ANY (i.indkey[0:i.indnkeyatts - 1]))),
   'allowsFull', ${ALLOWS_FULL},
-  'hasSecrets', EXISTS (SELECT FROM pg_attribute a JOIN pg_type y ON y.oid = a.atttypid WHERE a.attrelid = c.oid
-    AND y.typcategory IN ('S', 'U') AND a.attname ~* '${SECRET_COLUMN}'),
   'mayPublish', pg_has_role(c.relowner, 'USAGE') AND has_schema_privilege(c.relnamespace, 'USAGE'),
   'published', published
 ) ORDER BY nspname, c.relname), '[]') FROM parts JOIN pg_class c ON c.oid = parts.root, publication`;

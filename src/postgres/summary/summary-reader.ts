@@ -54,7 +54,7 @@ export class SummaryReader {
     return cursor === '0';
   }
 
-  /** Resolves to the status of each follower. One without processes has either stopped, or runs an earlier release. */
+  /** Resolves to the status of each follower. One without processes has stopped. */
   read(readRecord: ReadRecord): Promise<FollowerStatus[]> {
     return Promise.all(this.followers.map((follower) => readStatus(follower, readRecord)));
   }

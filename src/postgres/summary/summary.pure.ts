@@ -5,7 +5,7 @@
  *   NAME:pg1-summary:PROCESS     a ProcessSummary
  *   NAME:pg1-statements:PROCESS  all statements of that process, which only `nuthatch explain` reads
  *
- * Each is a JSON object, whatever the serializer is. None has a parameter or a literal. Earlier releases write none of them.
+ * Each is a JSON object, whatever the serializer is. None has a parameter or a literal.
  * Anybody who may write to the cache can forge them, so the parsers repair every field. Whoever shows a string must escape it.
  */
 
@@ -119,7 +119,7 @@ export interface SummaryKeys {
   readonly processes: string;
   summary(id: string): string;
   statements(id: string): string;
-  /** It exists while a process reads the log, unless that runs an earlier release (see shared-keys.ts). */
+  /** It exists while a process reads the log (see shared-keys.ts). */
   readonly reader: string;
 }
 
