@@ -9,6 +9,7 @@ import { LoaderCatalog } from './coordination/loader-catalog.js';
 import { SharedCatalog } from './coordination/shared-catalog.js';
 import { SharedKeys } from './coordination/shared-keys.js';
 import { SharedNames } from './coordination/shared-names.js';
+import { SharedSecret } from './coordination/shared-secret.js';
 import { ServerRules } from './database/server-rules.pure.js';
 import { ElectionRules } from './election/election.pure.js';
 import { Lookout } from './election/lookout.js';
@@ -66,6 +67,7 @@ export const mutants = {
   ),
   omitsDepartures: withoutDeleting('101:-'),
   omitsArrivals: withoutDeleting('101:+'),
+  ignoresOldProcesses: override(CatalogKeeper, 'noteProcess', () => () => false),
   /** Rule 4 */
   spellsWithString: override(Table, 'keyTypeOf', () => () => 'text'),
   /** Rule 5 */
@@ -209,6 +211,8 @@ export const mutants = {
       },
   ),
   takesNamesOfAnyDatabase: override(SharedNames, 'versionOf', () => (version) => version.replace(' ', '')),
+  /** Rule 30 */
+  keepsOwnSecret: override(SharedSecret, 'obtain', () => async () => {}),
 } satisfies Record<string, Mutant>;
 
 export type MutantName = keyof typeof mutants;

@@ -9,6 +9,7 @@ import { engineOf } from '../client/internals.testkit.js';
 import { Catalog } from './catalog/catalog.pure.js';
 import { SharedCatalog } from './coordination/shared-catalog.js';
 import { type Announcement, RIVAL_MS, SharedKeys } from './coordination/shared-keys.js';
+import type { LogMessage } from './database/log-messages.pure.js';
 import { Changes, MAX_TAGS } from './log/changes.pure.js';
 import { type MutantName, mutants } from './mutants.testkit.js';
 import { MAX_LAG_MS, PostgresWorld, SimulatedProcess } from './postgres-world.testkit.js';
@@ -168,6 +169,52 @@ testRule(
     assert.equal(await queriesOf(world, () => app.user()), 0);
   },
 );
+
+testRule(
+  'ignoresOldProcesses',
+  'tags are unkeyed while a process of 0.1.0 sends marks, also after a takeover',
+  async (world, db) => {
+    db.users.indexed = ['id', 'team'];
+    const [reader, spare] = await world.start(2);
+    const members: number[] = [];
+    /** The tags of the value differ between the forms, so it must be loaded again after each change of the form. */
+    const assertForm = async (form: RegExp) => {
+      members.push(members.length + 3);
+      db.begin()
+        .write(db.users, members.length + 2, 2)
+        .commit();
+      await world.keepReading([spare], 1_100);
+      assert.deepEqual(await world.finish(spare.members(2)), members);
+      assert.equal(await queriesOf(world, () => spare.members(2)), 0);
+      assert.match(String(spare.follower.catalog.latest?.fingerprint), form);
+    };
+    await assertForm(/_k[\w-]{16}$/);
+    const mark = db.log.flatMap(({ messages }) => messages).findLast(({ kind }) => kind === 'message');
+    const old = db.begin();
+    old.messages.push({ ...mark, content: '2_3_5f0c 1' } as LogMessage);
+    old.commit();
+    await assertForm(/_h$/);
+    reader.kill();
+    await world.pass(DOZE_MS);
+    await assertForm(/_h$/);
+    await world.pass(2 * DOZE_MS);
+    await assertForm(/_k[\w-]{16}$/);
+  },
+);
+
+testRule('keepsOwnSecret', 'a process gets the secret although its first answer is lost', async (world) => {
+  const [reader] = await world.start(1);
+  await world.finish(reader.user());
+  using lost = vi.spyOn(SharedKeys.prototype, 'storeRecord').mockResolvedValue();
+  const [app] = await world.start(1);
+  assert.equal(await world.finish(app.user(2), 1_000), world.db.rows(world.db.users).get(2)?.version);
+  assert.equal(app.follower.catalog.latest, undefined);
+  lost.mockRestore();
+  await world.pass(12_000);
+  await world.finish(app.user(2));
+  await world.finish(app.followed.caughtUp());
+  assert.equal(await queriesOf(world, () => reader.user(2)), 0);
+});
 
 testRule('spellsWithString', 'a value is spelled as PostgreSQL does', async (world, db) => {
   const [app] = await world.start(1);
@@ -1069,11 +1116,20 @@ testRule('losesTurn', 'a slow process keeps its turn, and one that has died lose
 });
 
 for (const refused of ['storeRecord', 'takeTurn'] as const)
-  test(`every process gets the catalog although the cache refuses ${refused}`, async () => {
+  test(`every process gets the catalog although the cache refuses ${refused} for it`, async () => {
     const world = new PostgresWorld();
     const [reader] = await startTogether(world, 1);
     await reader.cache.delete(DESCRIPTIONS);
-    using _ = vi.spyOn(SharedKeys.prototype, refused).mockRejectedValue(new Error('The cache is full.'));
+    const original = SharedKeys.prototype[refused];
+    using _ = vi.spyOn(SharedKeys.prototype, refused).mockImplementation(function (
+      this: SharedKeys,
+      ...given: unknown[]
+    ) {
+      const isRefused = String(given[0]).startsWith('descriptions');
+      return isRefused
+        ? Promise.reject(new Error('The cache is full.'))
+        : Reflect.apply(original, this, given);
+    });
     await startTogether(world, 5);
   });
 
@@ -1093,7 +1149,8 @@ test('a process that cannot get the catalog asks less and less often', async () 
   const world = new PostgresWorld();
   const [reader] = await startTogether(world, 1);
   await reader.cache.delete(DESCRIPTIONS);
-  const [app] = await world.start(1);
+  const app = new SimulatedProcess(world);
+  while (app.follower.around.secret.id !== reader.follower.around.secret.id) await world.pass(1);
   app.isCutOff = true;
   await world.pass(60_000);
   assert.ok(world.work.listings > 5 && world.work.listings < 20, `${world.work.listings} attempts`);
@@ -1140,9 +1197,13 @@ for (const mutant of ['asksOutOfTurn', 'keepsFirstNames'] as const)
   });
 
 testRule('takesNamesOfAnyDatabase', 'a copy of the database has its own map of names', async (world, db) => {
-  await assertGetNames(world, await world.start(1));
+  const [first] = await world.start(1);
+  await assertGetNames(world, [first]);
   world.addresses.primary = db.fork('standby');
-  await assertGetNames(world, await world.start(1));
+  const [second] = await world.start(1);
+  // A process keeps its secret when it moves to another server.
+  second.follower.around.secret = first.follower.around.secret;
+  await assertGetNames(world, [second]);
 });
 
 test('every mutant has a scenario', () => {

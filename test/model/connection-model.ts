@@ -3,7 +3,7 @@
  * as they abort, so a running loader can find it serving another tenant. Each tenant has its own search path.
  *
  * The requests make followed and plain reads through small pools, which are tracked in every possible way. Every answer must have
- * the row of its own tenant.
+ * the row of its own tenant, and a row that is rolled back may reach only its writer.
  */
 import assert from 'node:assert/strict';
 import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
@@ -33,6 +33,7 @@ const requests = fc.record({
   isFollowed: fc.boolean(),
   kind: fc.constantFrom('single', 'batch', 'nested', 'second query', 'after pool', 'beside pool', 'callback'),
   isInTransaction: fc.constantFrom(false, false, false, true),
+  rollsBack: fc.boolean(),
   aborts: fc.boolean(),
   pauseMs: fc.integer({ min: 0, max: 6 }),
   idleMs: fc.integer({ min: 0, max: 4 }),
@@ -56,7 +57,7 @@ export async function runConnectionModel(
   await followed.ready();
   let seed = Number(process.env['MODEL_SEED'] ?? 1);
   for (const tracks of ['pool', 'clients'])
-    for (const options of [{ cache: false }, { cache: true }]) {
+    for (const options of [false, true].map((cache) => ({ cache, settingsInKeys: ['search_path'] }))) {
       const pool = new pg.Pool({ connectionString: shop.url('shop'), max: CONNECTIONS });
       t.onTestFinished(() => pool.end());
       if (tracks === 'pool') followed.track(pool, options);
@@ -76,6 +77,7 @@ class Run {
   foreignRows = 0;
   /** The first request that has received such a row. */
   wronged: Drawn | undefined;
+  #lastId = 100;
   readonly #cache: Cache;
   readonly #followed: FollowedCache;
   readonly #pool: pg.Pool;
@@ -103,6 +105,8 @@ class Run {
     try {
       await client.query(`SET search_path TO ${drawn.tenant}`);
       if (drawn.isInTransaction) await client.query('BEGIN');
+      if (drawn.isInTransaction && drawn.rollsBack)
+        await this.#assertRollsBack(drawn, ++this.#lastId, client);
       const names = [await this.#read(drawn, key, client, aborter)].flat();
       if (names.some((name) => name !== USER_OF_TENANT[drawn.tenant])) this.wronged ??= drawn;
     } catch (error) {
@@ -111,6 +115,17 @@ class Run {
       if (drawn.isInTransaction) await client.query('COMMIT');
       client.release();
     }
+  }
+
+  /** Reads a row that the transaction has added, takes it back, and reads the same key again. */
+  async #assertRollsBack({ isFollowed, tenant }: Drawn, id: number, client: pg.PoolClient): Promise<void> {
+    const reads = (isFollowed ? this.#followed : this.#cache) as Reads;
+    const read = () =>
+      reads.getOrLoad(`${tenant}:added:${id}`, async () => (await client.query(USER, [id])).rowCount);
+    await client.query(`SAVEPOINT before; INSERT INTO users (id) VALUES (${id})`);
+    await read();
+    await client.query('ROLLBACK TO before');
+    assert.equal(await read(), 0, 'a row was cached that has been rolled back');
   }
 
   #read(drawn: Drawn, key: string, client: pg.PoolClient, aborter: AbortController): Promise<unknown> {

@@ -5,13 +5,13 @@ import { eventually } from '../harness/eventually.js';
 
 export function cachedNames(followed: FollowedCache, through: Pick<pg.Client, 'query'>) {
   const hits = (): number => followed.stats().cachedQueries?.served ?? 0;
-  const read = async (query: string | pg.QueryConfig, id: number): Promise<string | undefined> =>
+  const read = async (query: string | pg.QueryConfig, id: number | string): Promise<string | undefined> =>
     (await through.query(query, [id])).rows[0]?.name;
   return {
     read,
     hits,
     /** Repeats a query until the cache answers it, and returns that answer. */
-    async hit(query: string | pg.QueryConfig, id: number): Promise<string | undefined> {
+    async hit(query: string | pg.QueryConfig, id: number | string): Promise<string | undefined> {
       const before = hits();
       let name: string | undefined;
       await eventually(async () => {

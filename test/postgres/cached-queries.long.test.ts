@@ -624,7 +624,7 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
     await warm(pool, `SELECT id FROM users WHERE name = $1 OR name = 'secret' /* secret */`, 'secret');
     for (let round = 0; round < 3; round++)
       await assert.rejects(pool.query(`SELECT 'secret'::int FROM users`));
-    assert.match(keys[0], /^nuthatch:sql2:[\w-]{43}$/);
+    assert.match(keys[0], /^nuthatch:sql3:[\w-]{43}$/);
     const register = new Registry();
     prometheusMetrics({ cache, register });
     const metrics = await register.metrics();
@@ -643,7 +643,7 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
     const followed = followPostgres(part, { url: shop.url(), maxLag: '1m' });
     const pools = [poolOf(followed.part('user:', { ttl: '1ms' })), poolOf(followed)];
     await warm(pools[0], USER, 1);
-    assert.match(keys[0], /^shop:nuthatch:sql2:/);
+    assert.match(keys[0], /^shop:nuthatch:sql3:/);
     assert.equal((await run(pools[1], USER, [1])).isHit, true);
     await pools[1].query(RENAME, ['new']);
     assert.equal(await name(pools[0], USER, 1), 'new');

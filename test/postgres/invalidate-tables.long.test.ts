@@ -214,7 +214,7 @@ describe('nuthatch invalidate beside PostgreSQL', skipFor(missingPostgres), () =
       return output;
     };
     const keysOfResults = async (): Promise<Flags> => {
-      const names = (await ask(node.port, 'KEYS', `${cache.prefix}*:sql2:*`)) as unknown[];
+      const names = (await ask(node.port, 'KEYS', `${cache.prefix}*:sql3:*`)) as unknown[];
       const keys = names.map((name) => String(name).slice(cache.prefix.length));
       return { key: keys.filter((key) => !key.includes('witness')) };
     };

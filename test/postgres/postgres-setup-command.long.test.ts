@@ -107,16 +107,6 @@ describe('nuthatch postgres setup', skipFor(missingPostgres), () => {
     await shop.change('INSERT INTO "_PostToTag" VALUES (1, 1)', [tags]);
   });
 
-  test('points out a table by the names of its columns', async (t) => {
-    const shop = await Shop.create(
-      t,
-      postgres,
-      `CREATE TABLE members (id int PRIMARY KEY, "passwordHash" text); CREATE TABLE clients (id int PRIMARY KEY, api_key uuid);
-       CREATE TABLE prompts (id int PRIMARY KEY, max_token int, secretary text, password_changed_at date)`,
-    );
-    assert.match((await setUp(shop.url('shop'))).stdout, /--exclude clients members\n/);
-  });
-
   test('repairs each kind of publication, and completes a role', async (t) => {
     const shop = await Shop.create(
       t,

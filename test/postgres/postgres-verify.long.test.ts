@@ -33,7 +33,7 @@ describe('the option verify', skipFor(missingPostgres), () => {
     return { ...s, untracked, change, counts: () => s.followed.stats().verified };
   }
 
-  test('names the key of a value whose dependsOn lacks a table, and leaves the value as it is', async (t) => {
+  test('names the key of a value whose dependsOn lacks a table, and loads it again', async (t) => {
     const { shop, followed, name, untracked, change, counts } = await open(t);
     const outcomes: string[] = [];
     const options = {
@@ -44,14 +44,16 @@ describe('the option verify', skipFor(missingPostgres), () => {
     const read = async () => (await followed.part('team:').getOrLoad(1, load, options)).team;
     assert.deepEqual([await read(), await read(), counts()], ['red', 'red', { checked: 1, stale: 0 }]);
     await change(RENAME_TEAMS);
-    const warnings = await warningsOf('POSTGRES_STALE_VALUE', async () => assert.equal(await read(), 'red'));
+    const warnings = await warningsOf('POSTGRES_STALE_VALUE', async () =>
+      assert.equal(await read(), 'secret'),
+    );
     assert.match(warnings[0], /^The value of 'team:1' is stale.* dependsOn/);
     assert.doesNotMatch(warnings[0], /secret|\bred\b/);
-    assert.deepEqual([await read(), counts()], ['red', { checked: 3, stale: 2 }]);
+    assert.deepEqual([await read(), counts()], ['secret', { checked: 3, stale: 1 }]);
     assert.deepEqual(outcomes, ['load', 'hit', 'hit', 'hit']);
     const register = new Registry();
     prometheusMetrics({ cache: shop.cache, register });
-    assert.match(await register.metrics(), /^nuthatch_cache_postgres_stale_values_total{.*} 2$/m);
+    assert.match(await register.metrics(), /^nuthatch_cache_postgres_stale_values_total{.*} 1$/m);
   });
 
   test('checks one key of a batch', async (t) => {
@@ -67,8 +69,8 @@ describe('the option verify', skipFor(missingPostgres), () => {
       followed.getOrLoadMany(ids, load, { dependsOn: (id) => ({ users: { id } }) });
     await read([1]);
     await change(RENAME_TEAMS);
-    assert.deepEqual(await read([1, 2]), ['red', 'secret']);
-    assert.deepEqual([calls, counts()], [[[1], [2], [1], [1]], { checked: 1, stale: 1 }]);
+    assert.deepEqual(await read([1, 2]), ['secret', 'secret']);
+    assert.deepEqual([calls, counts()], [[[1], [2], [1], [1], [1]], { checked: 1, stale: 1 }]);
   });
 
   test('finds a cached query whose function reads more than was declared', async (t) => {
@@ -79,13 +81,14 @@ describe('the option verify', skipFor(missingPostgres), () => {
     while (counts()?.checked === 0) await name(pool, text, 1);
     await change(RENAME_TEAMS);
     const [warning] = await warningsOf('POSTGRES_STALE_VALUE', async () =>
-      assert.equal(await name(pool, text, 1), 'blue'),
+      assert.equal(await name(pool, text, 1), 'secret'),
     );
     assert.match(
       warning,
       /^The result of the statement SELECT team\(\) AS name FROM users WHERE id = \? is stale/,
     );
     assert.deepEqual(counts(), { checked: 2, stale: 1 });
+    assert.deepEqual([await name(pool, text, 1), counts()?.stale], ['secret', 1]);
   });
 
   test('ignores a loader that adds the time, fails, or runs in a transaction that has written', async (t) => {

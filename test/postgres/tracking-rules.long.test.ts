@@ -871,7 +871,7 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
   }
 
   scenario(
-    'gives no user the rows of another under a key that names only the row',
+    'gives no user the rows of another whatever the key looks like',
     ['sharesAcrossSessions'],
     async (shop) => {
       const load = await securedUsers(shop);
@@ -880,6 +880,9 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
         plain: (user) => followed.getOrLoad('user:1', () => load(user)),
         aged: (user) => followed.getOrLoad('user:1', () => load(user), { maxAge: '1h' }),
         nested: (user) => followed.getOrLoad('page', () => followed.getOrLoad('inner', () => load(user))),
+        named: (user) =>
+          followed.getOrLoad('Ada:outer', () => followed.getOrLoad(`for:${user}`, () => load(user))),
+        alike: (user) => followed.getOrLoad('Ada:Bob', () => load(user)),
         set: (user) => followed.getOrLoad('set', () => load(user, `SET LOCAL "app.user" = '${user}'`)),
         function: (user) => followed.getOrLoad('function', () => load(user, `SELECT log_in('${user}')`)),
         untrusted: async (user) => {
@@ -900,10 +903,8 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
     },
   );
 
-  scenario('caches the rows of a policy under keys that name the user', [], async (shop) => {
-    const load = await securedUsers(shop);
-    // The first load finds out that the policy also reads a setting that nobody has set.
-    await shop.followed.getOrLoad('first:Ada', () => load('Ada'));
+  scenario('caches the rows of a policy if settingsInKeys names its settings', [], async (shop) => {
+    const load = await securedUsers(shop, { settingsInKeys: ['App.User', 'app.admin'] });
     for (const user of ['Ada', 'Bob', '1']) await shop.read(`user:1:for:${user}`, () => load(user));
     await shop.change(NOTHING, {});
     await shop.change('UPDATE users SET team_id = 2 WHERE id = 1', {
@@ -916,32 +917,118 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
     assert.deepEqual([inPart.mock.calls.length, shop.followed.stats().impreciseQueries], [1, []]);
   });
 
+  scenario('gives no tenant the rows of another search path', ['sharesAcrossSessions'], async (shop) => {
+    const { followed, pool, name, trackedPool } = shop;
+    const byOption = trackedPool({ options: '-c search_path=other' });
+    const loaders = {
+      option: () => name(USER, 1, byOption),
+      statement: () =>
+        pool
+          .query('SET search_path = other, public')
+          .then(() => name(USER, 1))
+          .finally(() => pool.query('RESET search_path')),
+    };
+    for (const [key, load] of Object.entries(loaders))
+      assert.deepEqual(
+        [await followed.getOrLoad(key, load), await followed.getOrLoad(key, () => name(USER, 1))],
+        ['Eve', 'Ada'],
+      );
+    shop.assertReported('not stored', /depends on search_path.*settingsInKeys/);
+  });
+
   scenario(
-    'caches a first load whose key names the setting that it has made',
-    [],
-    async ({ read, name, pool, change }) => {
-      await read('tenant:a', async () => {
-        await pool.query('SELECT set_config($1, $2, false)', ['app.tenant', 'a']);
-        return name(`${USER} AND current_setting('app.tenant') = 'a'`, 1);
-      });
-      await change(NOTHING, {});
+    'gives no user the rows of another through a plain loader',
+    ['sharesPlainValues'],
+    async (shop) => {
+      const load = await securedUsers(shop);
+      const { cache } = shop.shop;
+      const read = (user: string) => cache.getOrLoad('page', () => cache.getOrLoad('user', () => load(user)));
+      const isReported = async (): Promise<boolean> => {
+        assert.deepEqual(
+          [await read('Ada'), await read('Bob'), ...(await Promise.all([read('Ada'), read('Bob')]))],
+          ['Ada', null, 'Ada', null],
+        );
+        return shop.followed.stats().impreciseQueries.some(({ reason }) => reason.includes('settingsInKeys'));
+      };
+      await eventually(isReported, 'the remedy is reported');
+      await isReported();
     },
   );
 
-  scenario('believes that the keys account for the settings in settingsInKeys', [], async (shop) => {
-    const load = await securedUsers(shop, { settingsInKeys: ['App.User', 'app.admin'] });
-    await shop.read('hashed', () => load('Ada'));
-    await shop.change(NOTHING, {});
+  scenario('caches a plain loader whose setting is in the keys, or is not read', [], async (shop) => {
+    const load = await securedUsers(shop, { settingsInKeys: ['app.user', 'app.admin'] });
+    const { cache } = shop.shop;
+    await cache.getOrLoad('user:Ada', () => load('Ada'));
+    assert.equal(await cache.getOrLoad('user:Ada', () => 'loaded'), 'Ada');
+    await shop.pool.query(`SET app.user = 'Ada'`);
+    const team = vi.fn(() => shop.name('SELECT name FROM teams WHERE id = $1', 1));
+    const isHit = async (): Promise<boolean> => {
+      await cache.getOrLoad('team', team.mockClear());
+      return team.mock.calls.length === 0;
+    };
+    await eventually(isHit, 'the team is cached');
   });
+
+  for (const isCaching of [false, true])
+    scenario(
+      `stores nothing that a plain loader has read in a transaction, ${isCaching ? 'with' : 'without'} cached queries`,
+      ['storesPlainTransactions'],
+      async ({ shop: { cache }, followed, trackedPool, name }, t) => {
+        const client = await trackedPool({}, { cache: isCaching }).connect();
+        t.onTestFinished(() => client.release());
+        const write = rename('users', 1);
+        const select = () => name(USER, 1, client);
+        const byCallback = () =>
+          new Promise((resolve) => client.query(USER, [1], (_, { rows }) => resolve(rows[0].name)));
+        const beginnings: Record<string, () => unknown> = {
+          begin: () => client.query('BEGIN').then(() => client.query(write)),
+          together: () => client.query(`/* tx */ START TRANSACTION; ${write}`),
+          chained: () => client.query('BEGIN; COMMIT AND CHAIN').then(() => client.query(write)),
+          unawaited: () => void client.query(`BEGIN; ${write}`),
+          snapshot: () => client.query('BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY'),
+        };
+        const reads: Record<string, (key: string, load: () => unknown) => Promise<unknown>> = {
+          single: (key, load) => cache.getOrLoad(key, load),
+          nested: (key, load) => cache.getOrLoad(key, () => cache.getOrLoad(`inner ${key}`, load)),
+          'in a followed one': (key, load) =>
+            followed.getOrLoad(key, () => cache.getOrLoad(`inner ${key}`, load)),
+          'around a followed one': (key, load) => cache.getOrLoad(key, () => followed.getOrLoad(key, load)),
+          batch: async (key, load) =>
+            (await cache.getOrLoadMany([key], async () => new Map([[key, await load()]])))[0],
+        };
+        const assertNotStored = async (key: string, load: () => unknown, begin?: () => unknown) => {
+          for (const [kind, read] of Object.entries(reads)) {
+            await begin?.();
+            await read(key + kind, load);
+            await client.query('ROLLBACK');
+            assert.equal(await read(key + kind, () => 'loaded'), 'loaded', `${key}, ${kind}`);
+          }
+        };
+        for (const [key, begin] of Object.entries(beginnings)) await assertNotStored(key, select, begin);
+        await assertNotStored('callback', byCallback, beginnings['begin']);
+        await assertNotStored('own', () => client.query(`BEGIN; ${write}`).then(select));
+        await assertNotStored('one string', () =>
+          client.query(`BEGIN; ${write} RETURNING name; ROLLBACK`).then(String),
+        );
+        await cache.getOrLoad('read-only', () =>
+          client
+            .query('BEGIN')
+            .then(select)
+            .finally(() => client.query('COMMIT')),
+        );
+        assert.equal(await cache.getOrLoad('read-only', () => 'loaded'), 'Ada');
+      },
+    );
 
   scenario(
     'shares no rows of a role that is exempt from the policies',
     ['sharesAcrossSessions'],
     async ({ followed, name, change, pool, trackedPool, shop }) => {
       await change('GRANT SELECT ON users TO gateway; ALTER TABLE users ENABLE ROW LEVEL SECURITY', {});
-      const pools = [pool, trackedPool({ connectionString: shop.url('gateway') })];
-      const seen = [];
-      for (const through of pools) seen.push(await followed.getOrLoad('u1', () => name(USER, 1, through)));
+      const seen = [await followed.getOrLoad('u1', () => name(USER, 1, pool))];
+      // The other role appears only now, as it would in another process.
+      const other = trackedPool({ connectionString: shop.url('gateway') });
+      seen.push(await followed.getOrLoad('u1', () => name(USER, 1, other)));
       assert.deepEqual(seen, ['Ada', null]);
     },
   );
@@ -985,8 +1072,8 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
       },
     );
 
-  scenario('caches the result of such a function under a key that names the user', [], async (shop) => {
-    const load = await hiddenPolicy(shop);
+  scenario('caches the result of such a function if settingsInKeys names the setting', [], async (shop) => {
+    const load = await hiddenPolicy(shop, { settingsInKeys: ['app.who'] });
     await shop.followed.getOrLoad('first:Ada', () => load('Ada'));
     for (const user of ['Ada', 'Bob']) await shop.read(`me:${user}`, () => load(user));
     await shop.change(NOTHING, {});

@@ -80,13 +80,6 @@ test('values are spelled as PostgreSQL prints them', () => {
   );
 });
 
-test('a long value is hashed', () => {
-  const [table] = catalog.tables.values();
-  const [first, second] = ['a', 'b'].flatMap((end) => valueTags(table, 'id', 'x'.repeat(1_000) + end));
-  assert.match(first, /^101:id=#\w{1,7}\.\w{1,7}$/);
-  assert.notEqual(first, second);
-});
-
 test('a string has its exact tag, and a second one that ignores case', () => {
   const [users] = catalog.tables.values();
   const table = { ...users, keys: new Map([['name', 'text']]) } as unknown as Table;

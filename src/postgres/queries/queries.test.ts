@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { test } from 'vitest';
+import { Secret } from '../catalog/secret.js';
 import { PASSED } from '../pools/seen-keys.pure.js';
 import { Account, costOfMiss } from './payoff.pure.js';
 import { Statements } from './statements.js';
@@ -30,7 +31,7 @@ test('texts share a statement if only their values differ, and a key if only the
   assert.equal(statements.list().length, 4_096);
 });
 
-test('a stored result keeps every value, and has the format sql2', () => {
+test('a stored result keeps every value, and has the format sql3', () => {
   const field = (name: string): RawField => [name, 16385, 1, 25, -1, -1, 'text'];
   const stored = '[["name",16385,1,25,-1,-1,"text"]]\n["all"]\n[["Ada"],[null]]';
   assert.equal(encodeResult({ fields: [field('name')], tags: ['all'], rows: [['Ada'], [null]] }), stored);
@@ -48,23 +49,15 @@ test('a stored result keeps every value, and has the format sql2', () => {
   );
 });
 
-test('a value of another program is not taken for a result', () => {
-  const header = '[["name",16385,1,25,-1,-1,"text"]]';
-  for (const value of [
-    '',
-    '[]',
-    '\n[]',
-    '7\n7',
-    '[7]\n[]',
-    `${header}\n[]\n{}`,
-    `${header}\n[]\n[7]`,
-    `${header}\n[]\n[[]]`,
-    `${header}\n[7]\n[]`,
-    // These have the format sql1.
-    `${header}\n[]`,
-    `${header}\n[["Ada"]]`,
-  ])
-    assert.throws(() => new ResultDecoder().decode(value), value);
+test('only a value that was sealed for its key is taken for a result', () => {
+  const { statement } = new Statements().readOf('SELECT 1') ?? assert.fail();
+  const secret = new Secret();
+  const [box, result] = [secret.boxFor('key'), { fields: [], tags: ['all'], rows: [[]] }];
+  const text = encodeResult(result);
+  for (const value of [box.seal(text), Buffer.from(box.seal(text))])
+    assert.deepEqual(statement.resultIn(value, box), result);
+  for (const value of ['', 7, null, text, secret.boxFor('other').seal(text)])
+    assert.equal(statement.resultIn(value, box), undefined);
 });
 
 /** Returns the share of the calls that use the cache, if one arrives every millisecond. */

@@ -37,6 +37,13 @@ test('POSTGRES_UNFOLLOWED_READ: query the database directly, or make the read th
   const wrong = page('wrong', () => app.cache.getOrLoad('row', query));
   const [warning] = await warningsOf('POSTGRES_UNFOLLOWED_READ', () => world.finish(wrong()));
   assert.match(warning, /Query the database directly, or make that read through followPostgres/);
+  world.db.begin().write(world.db.users, 1).commit();
+  await world.finish(app.followed.caughtUp());
+  await world.finish(wrong());
+  // The page was rebuilt from the old row, and must not outlast it by more than a second.
+  await world.finish(app.cache.delete('row'));
+  await world.pass(1_100);
+  assert.equal(await world.finish(wrong()), world.db.lastVersion);
   await assertFollows(world, app, 1, page('direct', query));
   await assertFollows(
     world,

@@ -240,18 +240,15 @@ test('the remedy for the tables of another role depends on how it relates to the
   }
 });
 
-test('tables that look like secrets or queues are pointed out until they are published or excluded', () => {
-  const suspects = ['Session', 'refreshTokens', 'api_keys', 'user_mfa', "$(token) 'é", 'email_jobs'];
+test('tables that look like queues are pointed out until they are published or excluded', () => {
+  const suspects = ['Outbox', "$(queue) 'é", 'email_jobs'];
   const tables = [
-    ...[...suspects, 'users', 'sessional', 'monkeys', 'footpaths', 'jobsites'].map((name) => table(name)),
+    ...[...suspects, 'users', 'api_keys', 'jobsites'].map((name) => table(name)),
     table('version', { schema: 'pgboss' }),
-    table('Session', { schema: 'tenant2' }),
+    table('Outbox', { schema: 'tenant2' }),
   ];
   const [, flags = ''] = /setup "\$DATABASE_URL" (.*) Set NUTHATCH/.exec(plan({ tables }).comments) ?? [];
-  assert.equal(
-    flags,
-    "--role reader --exclude Session refreshTokens api_keys user_mfa '*token*' email_jobs pgboss",
-  );
+  assert.equal(flags, "--role reader --exclude Outbox '*queue*' email_jobs pgboss");
   const excluded = plan({ tables }, { exclude: flags.replaceAll("'", '').split(' ').slice(3) });
   assert.doesNotMatch(excluded.comments, /suggest/);
   const published = plan({ tables: tables.map((one) => ({ ...one, published: 'by name' })) });

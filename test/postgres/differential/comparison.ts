@@ -89,7 +89,7 @@ export class Comparison {
 
   /** Every value is loaded anew, and most writes land between the query of some value and the end of its load. */
   async #race(): Promise<void> {
-    await this.#shop.cache.deleteByPrefix(`nuthatch:${this.#manner.isCaching ? 'sql2' : 'pg1'}:`);
+    await this.#shop.cache.deleteByPrefix(`nuthatch:${this.#manner.isCaching ? 'sql3' : 'pg1'}:`);
     const written = sleep((this.#data.value('score') as number) % MAX_RACE_MS).then(() => this.#write());
     await all([written, ...this.#values.map((value) => this.#read(value, written))]);
   }
