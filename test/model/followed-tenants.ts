@@ -41,6 +41,14 @@ export function tenantCommands(modelOf: (world: World) => FollowedModel): fc.Arb
       for (const cache of CACHES)
         for (let round = 0; round < MAX_WARMING_ROUNDS && !(await isWarm(cache)); round++) await sleep(round);
 
+      // This key lacks the tenant, so its value must never reach the next one.
+      const followed = modelOf(world).follow()[writer];
+      for (const tenant of TENANTS) {
+        const load = () => sendAs(tenant, pools.of(writer, 'pool'), SELECT, true);
+        const [row] = await followed.getOrLoad<pg.QueryResultRow[]>('plan', load);
+        assert.equal(row['tenant'], tenant, 'a loader has shared the row of a tenant');
+      }
+
       const isBound = (cache: number): boolean =>
         cache === writer || !(world.mayLag(cache) || world.isDenied(writer, 'deleteByTag'));
       for (const tenant of TENANTS) {

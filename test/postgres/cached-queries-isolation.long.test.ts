@@ -7,6 +7,7 @@ import pg from 'pg';
 import { createClient } from 'redis';
 import { afterAll, beforeAll, describe, test, vi } from 'vitest';
 import { createCache } from '#layers/client';
+import { Secret } from '#src/postgres/catalog/secret.js';
 import { followPostgres } from '#src/postgres/index.js';
 import { CatalogKeeper } from '#src/postgres/log/catalog-keeper.js';
 import { setTrackerWait } from '#src/postgres/pools/mutants.testkit.js';
@@ -54,6 +55,10 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
       // Nothing is cached once they have found each other, so that must not happen before both have had a hit.
       using hasRival = vi.spyOn(CatalogKeeper.prototype, 'hasRival').mockReturnValue(false);
       using isContradicted = vi.spyOn(CatalogKeeper.prototype, 'isContradicted').mockReturnValue(false);
+      // A process keeps its secret when it moves to another database, so two of those can have the same one.
+      const { boxFor } = Secret.prototype;
+      using sameSecret = vi.spyOn(Secret.prototype, 'boxFor');
+      sameSecret.mockImplementation((name) => boxFor.call(new Secret(Buffer.from('same')), name));
       const rival = s.shop.follow({ url: other.url(), channel: false });
       const pool = s.poolOf(rival, { connectionString: other.url('shop') });
       await rival.ready();
@@ -370,7 +375,7 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
     for (const lookup of lookups) assert.equal(await read(...lookup), row.name);
     const client = await createClient({ url }).connect();
     const names = await client.keys('*').finally(() => client.close());
-    assert.ok(names.some((name) => name.includes(':card=#')));
+    assert.ok(names.some((name) => /:card=..=#/.test(name)));
     assert.doesNotMatch(names.join(), /c0ffee00|example\.com|41111111|secret/i);
   });
 

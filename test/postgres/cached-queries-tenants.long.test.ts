@@ -100,6 +100,7 @@ describe('a pool whose tenants have equal schemas', skipFor(missingPostgres), ()
         manner === 'a search path' ? [isLoader ? 'analyzesEachTenant' : 'keepsTablesOfModel'] : [],
         async (s) => {
           const tenants = await addTenants(s, FEW);
+          s.followed.track(s.pool, { settingsInKeys: ['search_path'] });
           const client = await s.connect();
           using trees = vi.spyOn(Analyses.prototype, 'treeOf');
           /** Returns the names that have come from the database. */

@@ -46,7 +46,8 @@ describe('the cache server', skipFor(missingPostgres), () => {
         .on('data', (chunk: Buffer) => chunks.push(chunk))
         .pipe(upstream)
         .pipe(socket);
-      for (const end of [socket, upstream]) end.on('error', () => {});
+      const close = (): void => void [socket, upstream].map((end) => end.destroy());
+      for (const end of [socket, upstream]) end.on('error', close).on('close', close);
     }).listen(0, '127.0.0.1');
     await once(recorder, 'listening');
     t.onTestFinished(() => void recorder.close());

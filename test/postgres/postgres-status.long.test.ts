@@ -275,10 +275,7 @@ test('nuthatch postgres status exits with 1 only for problems, and escapes what 
   };
   await ask(port, 'SET', KEYS.summary('a'), JSON.stringify(young));
   const healthy = await run('postgres', 'status');
-  assert.deepEqual(
-    [healthy.code, /Problems +none\s+Processes of earlier releases/.test(healthy.stdout)],
-    [0, true],
-  );
+  assert.deepEqual([healthy.code, /Problems +none\s*$/.test(healthy.stdout)], [0, true]);
 });
 
 test('nuthatch postgres status reports an unreachable server', async () => {

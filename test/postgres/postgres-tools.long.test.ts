@@ -33,7 +33,7 @@ const SCHEMA = `
 const TRUSTED = { dependsOn: { users: { id: 1 } }, tags: ['team'] };
 const AGED = { maxAge: '1h', tags: ['team'] } as const;
 
-type Followers = [Cache, usual: FollowedCache, named: FollowedCache];
+type Followers = [Cache, usual: FollowedCache, named: FollowedCache, databaseUrl: string];
 
 describe('the tools', skipFor(missingPostgres), () => {
   let postgres: TestPostgres;
@@ -51,7 +51,7 @@ describe('the tools', skipFor(missingPostgres), () => {
     const usual = followPostgres(cache, options);
     const named = followPostgres(cache.part('eu-'), { ...options, name: 'billing' });
     await Promise.all([usual.ready(), named.ready()]);
-    return [cache, usual, named];
+    return [cache, usual, named, options.url];
   }
 
   async function assertTools(t: TestContext, url: string): Promise<void> {
@@ -61,9 +61,13 @@ describe('the tools', skipFor(missingPostgres), () => {
   }
 
   /** The cache has been cleared before, so the reader has had to store the names of the tables again. */
-  async function assertExplains(url: string, [cache, usual]: Followers): Promise<void> {
-    const run = async (key: string): Promise<string> =>
-      (await nuthatch(['explain', '-u', url, '--prefix', 'shop:', key])).stdout;
+  async function assertExplains(url: string, [cache, usual, , databaseUrl]: Followers): Promise<void> {
+    const run = async (key: string, reader = databaseUrl): Promise<string> =>
+      (
+        await nuthatch(['explain', '-u', url, '--prefix', 'shop:', key], {
+          variables: { NUTHATCH_POSTGRES_URL: reader },
+        })
+      ).stdout;
     const dependsOn = { users: { id: [10, 9] }, Teams: true, orders: { user_id: 9 } } as const;
     const read = () => usual.getOrLoad('page', () => 1, { dependsOn, tags: ['team'] });
     await eventually(async () => {
@@ -91,10 +95,15 @@ Depends on  public.Teams: every change
       /pg1-aged:3600000:page\n.*Tags +'team'\nDepends on +no rows, because .* maxAge of 60 min\n/s,
     );
     for (const shown of [text, await run('outer')]) assert.ok(shown.includes(dependencies), shown);
+    for (const reader of ['', 'no URL', `${databaseUrl}_missing`])
+      assert.match(
+        await run('page', reader),
+        /rows with user_id = '#.{8}'\n.*If NUTHATCH_POSTGRES_URL is set/s,
+      );
     assert.match(await run('missing'), /no followed value either/);
     await usual.close();
     await cache.delete('nuthatch:pg1-tables');
-    assert.match(await run('page'), /table \d+: rows with id in \(9, 10\).*SELECT \d+::regclass/s);
+    assert.match(await run('page'), /table \d+: rows with id in \(.*SELECT \d+::regclass/s);
   }
 
   async function assertInvalidates(url: string, [cache, usual, named]: Followers): Promise<void> {
@@ -145,7 +154,7 @@ Depends on  public.Teams: every change
     const explained = await nuthatch(['explain', '-u', url, '--prefix', 'shop:', 'eu-user:7']);
     assert.match(
       explained.stdout,
-      /Follower +eu-billing\n.*Tags +'team'\nDepends on +public.users: rows with id = 1\n/s,
+      /Follower +eu-billing\n.*Tags +'team'\nDepends on +public.users: rows with id = '#.{8}'\n/s,
     );
     await run('--key', 'eu-user:7');
     assert.equal(await reload(), 'aged named namedAged');

@@ -157,7 +157,10 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
       await change(`CREATE FUNCTION user_name(int) RETURNS text LANGUAGE sql AS '${USER}'`, {});
       const functions = { user_name: { users: true } };
       for (const schema of ['other', 'later']) {
-        const pool = trackedPool({ options: `-c search_path=${schema},public` }, { functions });
+        const pool = trackedPool(
+          { options: `-c search_path=${schema},public` },
+          { functions, settingsInKeys: ['search_path'] },
+        );
         await read(schema, () => name('SELECT user_name($1) AS name', 1, pool));
       }
       await change(rename('other.users', 1), { other: 'new' });
@@ -273,16 +276,22 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
     await change(rename('events', 1), { e1: 'new' });
   });
 
-  scenario('analyzes a text for each search path', ['keepsSession'], async ({ read, name, change, pool }) => {
-    await read('before', () => name(USER, 1));
-    await read('other', async () => {
-      await pool.query('BEGIN; SET LOCAL search_path = other');
-      return name(USER, 1).finally(() => pool.query('COMMIT'));
-    });
-    await read('after', () => name(USER, 1));
-    await change(rename('other.users', 1), { other: 'new' });
-    await change(rename('users', 1), { before: 'new', after: 'new' });
-  });
+  scenario(
+    'analyzes a text for each search path',
+    ['keepsSession'],
+    async ({ read, name, change, trackedPool }) => {
+      const pool = trackedPool({}, { settingsInKeys: ['search_path'] });
+      const user = () => name(USER, 1, pool);
+      await read('before', user);
+      await read('other', async () => {
+        await pool.query('BEGIN; SET LOCAL search_path = other');
+        return user().finally(() => pool.query('COMMIT'));
+      });
+      await read('after', user);
+      await change(rename('other.users', 1), { other: 'new' });
+      await change(rename('users', 1), { before: 'new', after: 'new' });
+    },
+  );
 
   scenario(
     'follows the policy of a role',
@@ -957,16 +966,19 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
 
   scenario('caches a plain loader whose setting is in the keys, or is not read', [], async (shop) => {
     const load = await securedUsers(shop, { settingsInKeys: ['app.user', 'app.admin'] });
-    const { cache } = shop.shop;
-    await cache.getOrLoad('user:Ada', () => load('Ada'));
-    assert.equal(await cache.getOrLoad('user:Ada', () => 'loaded'), 'Ada');
-    await shop.pool.query(`SET app.user = 'Ada'`);
-    const team = vi.fn(() => shop.name('SELECT name FROM teams WHERE id = $1', 1));
-    const isHit = async (): Promise<boolean> => {
-      await cache.getOrLoad('team', team.mockClear());
-      return team.mock.calls.length === 0;
+    await shop.pool.query(`SET "app.user" = 'Ada'`);
+    const loaders = {
+      user: () => load('Ada'),
+      team: () => shop.name('SELECT name FROM teams WHERE id = $1', 1),
     };
-    await eventually(isHit, 'the team is cached');
+    for (const [key, loader] of Object.entries(loaders)) {
+      const counted = vi.fn(loader);
+      const isHit = async (): Promise<boolean> => {
+        await shop.shop.cache.getOrLoad(key, counted.mockClear());
+        return counted.mock.calls.length === 0;
+      };
+      await eventually(isHit, `the ${key} is cached`);
+    }
   });
 
   for (const isCaching of [false, true])

@@ -21,6 +21,7 @@ import { openTrackedShop, TEAM_OF_USER, type TrackedShop, USER } from './tracked
 /** Debian's directory for it is not on the PATH of ordinary users. */
 const PGBOUNCER = installed('/usr/sbin/pgbouncer') ? '/usr/sbin/pgbouncer' : 'pgbouncer';
 const MEMBERS = 'SELECT count(*)::text AS name FROM users WHERE team_id = $1';
+const PATH_IN_KEYS = { settingsInKeys: ['search_path'] };
 const RENAME_TEAM = `UPDATE teams SET name = 'new' WHERE id = 1`;
 
 describe('a tracked pool', skipFor(missingPostgres), () => {
@@ -129,7 +130,10 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
     async (t) => {
       const tracked = await openTrackedShop(t, postgres);
       const { port } = await startPgBouncer(t, postgres);
-      const pool = tracked.trackedPool({ connectionString: tracked.shop.url('shop', port), max: 4 });
+      const pool = tracked.trackedPool(
+        { connectionString: tracked.shop.url('shop', port), max: 4 },
+        PATH_IN_KEYS,
+      );
       /** Two open transactions occupy both of the pooler's connections. */
       const settings = async (): Promise<unknown[]> => {
         const clients = [await pool.connect(), await pool.connect()];
@@ -285,7 +289,7 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
   }))
     test(`works with the option ${option}`, async (t) => {
       const tracked = await openTrackedShop(t, postgres);
-      await assertFollows(tracked, tracked.trackedPool({ [option]: value }));
+      await assertFollows(tracked, tracked.trackedPool({ [option]: value }, PATH_IN_KEYS));
     });
 });
 
