@@ -9,10 +9,11 @@ import type { TestPostgres } from '../harness/postgres.js';
 export const IDS = [1, 2, 3];
 export const TENANTS = ['tenant1', 'tenant2', 'tenant3', 'tenant4'];
 
-/** The function `clock` hides its table, on which no value is meant to depend. */
+/** The function `clock` hides its table, on which no value is meant to depend. All loaders use the role that owns `teams`, and is exempt from its policy. */
 export const TRACK_OPTIONS: TrackOptions = {
   functions: { clock: {}, hidden_id: {} },
   functionsWithoutSettings: ['clock'],
+  settingsInKeys: ['current_user'],
 };
 
 const TABLES = ['users', 'teams', 'notes'] as const;

@@ -7,7 +7,7 @@ import pg from 'pg';
 import { createClient } from 'redis';
 import { afterAll, beforeAll, describe, test, vi } from 'vitest';
 import { createCache } from '#layers/client';
-import { Secret } from '#src/postgres/catalog/secret.js';
+import { Secret } from '#src/postgres/catalog/sealing.js';
 import { followPostgres } from '#src/postgres/index.js';
 import { CatalogKeeper } from '#src/postgres/log/catalog-keeper.js';
 import { setTrackerWait } from '#src/postgres/pools/mutants.testkit.js';

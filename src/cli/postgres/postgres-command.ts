@@ -62,7 +62,7 @@ const examples = `
 Examples:
   nuthatch postgres setup postgres://admin@127.0.0.1:5432/shop
   nuthatch postgres setup 'host=db dbname=shop user=admin sslmode=verify-full'
-  nuthatch postgres setup --exclude pgboss 'audit_*'
+  nuthatch postgres setup --exclude api_keys pgboss 'audit_*'
   nuthatch postgres setup | psql "$DATABASE_URL"
   nuthatch postgres setup --check
 

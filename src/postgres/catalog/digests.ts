@@ -8,7 +8,7 @@
  */
 import * as crypto from 'node:crypto';
 import { type CatalogFacts, fingerprintOf, type TagForm } from './catalog.pure.js';
-import type { Secret } from './secret.js';
+import type { Secret } from './sealing.js';
 import { foldCase } from './tags.pure.js';
 
 /** These are 48 bits. A collision only invalidates a value needlessly. */

@@ -1,5 +1,5 @@
 import type { TimeSource } from '../../engines/index.js';
-import type { Secret } from '../catalog/secret.js';
+import type { Secret } from '../catalog/sealing.js';
 import type { Channel } from '../channel/channel.js';
 import type { Database } from '../database/database-port.js';
 import type { Problems } from '../problems/current-problems.js';

@@ -3,7 +3,7 @@
  * they are at least as new as that. Their JSON is part of the stored format `pg1`. It is sealed, because it has the source code of
  * functions, which can contain passwords.
  */
-import type { Secret } from '../catalog/secret.js';
+import type { Secret } from '../catalog/sealing.js';
 import type { FollowerServices } from './follower-services.js';
 import { SharedRecord } from './shared-record.js';
 

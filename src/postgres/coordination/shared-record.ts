@@ -10,7 +10,7 @@
  */
 import { deflateSync, inflateSync } from 'node:zlib';
 import { pause } from '../../engines/index.js';
-import type { Box } from '../catalog/secret.js';
+import type { Box } from '../catalog/sealing.js';
 import type { FollowerServices } from './follower-services.js';
 import { retryPauses } from './retries.js';
 

@@ -1,5 +1,5 @@
 /**
- * Passes the reader's secret (catalog/secret.ts) to the other processes, so that it needs no set-up and is stored nowhere.
+ * Passes the reader's secret (catalog/sealing.ts) to the other processes, so that it needs no set-up and is stored nowhere.
  *
  *   a process ──a random key, as a message in PostgreSQL's log──> the reader
  *   a process <──the secret, sealed with that key, under NAME:pg1-secret:ID in the cache── the reader
@@ -9,7 +9,7 @@
  */
 import { type Backoff, DoublingPauses } from '../../base/index.js';
 import { pause, type TimeSource } from '../../engines/index.js';
-import { Secret } from '../catalog/secret.js';
+import { Secret } from '../catalog/sealing.js';
 import type { Database } from '../database/database-port.js';
 import type { FollowerServices } from './follower-services.js';
 import { retryPauses } from './retries.js';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { test } from 'vitest';
-import { Secret } from '../catalog/secret.js';
+import { Secret } from '../catalog/sealing.js';
 import { PASSED } from '../pools/seen-keys.pure.js';
 import { Account, costOfMiss } from './payoff.pure.js';
 import { Statements } from './statements.js';

@@ -1,6 +1,6 @@
 /** Lets `nuthatch explain` ask the reader for its secret, as a process does. It needs that to recognize the values in tags. */
 import { hostTime, within } from '../../engines/index.js';
-import type { Secret } from '../catalog/secret.js';
+import type { Secret } from '../catalog/sealing.js';
 import { askForSecret, type SecretRequest } from '../coordination/shared-secret.js';
 import { PgDatabase } from '../pg/pg-database.js';
 

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { test } from 'vitest';
 import { Flag } from '../channel/flags.pure.js';
 import { keyedWith, UNKEYED } from './digests.js';
-import { Secret } from './secret.js';
+import { Secret } from './sealing.js';
 
 test('a sealed value opens only with its secret, under its name, and unchanged', () => {
   const secret = new Secret();
