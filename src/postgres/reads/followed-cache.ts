@@ -9,6 +9,7 @@ import type {
   PartOptions,
   PostgresStats,
   ReadOptions,
+  Restored,
 } from '../../client/index.js';
 import type { DependsOn } from '../catalog/dependencies.pure.js';
 import type { ImpreciseQuery } from '../pools/imprecise-queries.js';
@@ -21,7 +22,7 @@ type Key = string | number;
 /** Widens the type of a list's keys, so that the loader of `['a', 'b']` receives strings. */
 type KeyOfBatch<K> = K extends number ? number : string;
 /** The type of a value that a read returns: that of a typed part, and otherwise that of the loader's result. */
-type Cached<V, T> = unknown extends V ? T : V | Extract<T, undefined>;
+type Cached<V, T> = Restored<unknown extends V ? T : V | Extract<T, undefined>>;
 type Values<T, K> = ByKey<T | Error | undefined, KeyOfBatch<K> | string> | undefined;
 
 /**
