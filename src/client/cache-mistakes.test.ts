@@ -1,7 +1,9 @@
 /** Tests usage errors that are rejected. Those that only cause a warning are in test/observing/warnings.test.ts. */
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
+import { freePort } from '#test/harness/ports.js';
 import { CacheWorld } from './cache-world.testkit.js';
+import { createCache } from './create-cache.js';
 
 test('set rejects a value that cannot be encoded, such as a promise, and deletes the previous value', async () => {
   const cache = new CacheWorld().cache();
@@ -14,6 +16,50 @@ test('set rejects a value that cannot be encoded, such as a promise, and deletes
     cache.setMany(Promise.resolve(new Map()) as never),
     /received a promise instead of entries/,
   );
+});
+
+test('a prefix that can run into its keys is refused', () => {
+  const world = new CacheWorld();
+  const message = /End it with a separator, as in "[^"]+:"/;
+  for (const prefix of ['tenant:1', 'shop', 'caf\u00e9', 'cafe\u0301', '\u5e97']) {
+    assert.throws(() => world.cache({ prefix }), { code: 'OPTIONS', message });
+    assert.throws(() => world.cache().part('a:').part(prefix), { code: 'ARGUMENT', message });
+  }
+  for (const prefix of ['tenant:1:', 'a/', 'a-', 'a_', 'a.', '{a}'])
+    assert.equal(world.cache({ prefix }).part(prefix).prefix, prefix + prefix);
+});
+
+test('clear needs a prefix, unless the cache is purely in memory', async () => {
+  const url = `redis://127.0.0.1:${await freePort()}`;
+  const memory = { maxBytes: '1mb' } as const;
+  for (const options of [{ url }, { memory, alsoInvalidate: [url] }]) {
+    await using cache = createCache(options);
+    await assert.rejects(cache.clear(), { code: 'ARGUMENT', message: /needs a prefix/ });
+  }
+  await using local = createCache({ memory });
+  await local.set('k', 1);
+  assert.equal(await local.clear(), 1);
+});
+
+test('expire refuses a lifetime, and leaves the value fresh', async () => {
+  const cache = new CacheWorld().cache({ tags: ['t'] });
+  await cache.set('k', 1);
+  for (const lifetime of [3_600, '1h', { ttl: '1h' }] as never[]) {
+    await assert.rejects(cache.expire('k', lifetime), { code: 'ARGUMENT', message: /takes no lifetime/ });
+    await assert.rejects(cache.expireByTag('t', lifetime), { code: 'ARGUMENT' });
+  }
+  assert.equal(await cache.get('k'), 1);
+  assert.deepEqual(await Promise.all(['k'].map(cache.expire.bind(cache))), [true]);
+});
+
+test('a batch loader that returns none of the keys of its call, but others, is refused', async () => {
+  const cache = new CacheWorld().cache();
+  await assert.rejects(
+    cache.getOrLoadMany([1], () => ({ 'user:1': 'Ada' })),
+    /returned only other keys/,
+  );
+  for (const _ of ['miss', 'hit'])
+    assert.deepEqual(await cache.getOrLoadMany([1, 2], () => ({ 1: 'Ada' })), ['Ada', undefined]);
 });
 
 test('wrap validates its arguments immediately', () => {

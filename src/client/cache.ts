@@ -34,12 +34,14 @@ import {
   warnOfOtherOptions,
 } from './options/call-options.js';
 import {
+  checkClear,
   checkEntries,
+  checkHasNoTtl,
   checkIncrement,
   checkKeys,
+  checkPartPrefix,
   checkPrefix,
   checkWrapped,
-  warnIfTtlPassed,
 } from './options/check-arguments.js';
 import type { Restored } from './values/restored.js';
 import type { Writer } from './write/writer.js';
@@ -174,7 +176,7 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
    * @param options Options that override the defaults of the cache for this call.
    * @returns The value, or `undefined` if the loader found nothing.
    * @throws The loader's error, or the abort reason if `options.signal` aborts.
-   * @throws {ClientError} `LOAD_FAILED` if a load of this key has failed within the last `errorTtl`.
+   * @throws {ClientError} `LOAD_FAILED` if you have set `errorTtl`, and a load of this key has failed within that time.
    * @throws {ClientError} `LOAD_TIMEOUT` if the loader does not finish within `hardTimeout`.
    * @throws {LoadShed} `LOAD_SHED` if the loader group is full.
    * @throws {ClientError} `LOAD_CYCLE` if loaders are waiting for each other's keys.
@@ -496,8 +498,7 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
    */
   expire(key: string | K, options?: InvalidationOptions): Promise<boolean>;
   expire(key: string | K, ...rest: [(InvalidationOptions | undefined)?]): Promise<boolean> {
-    warnIfTtlPassed('expire', rest);
-    return this.#invalidate('expire', key, rest[0]);
+    return this.#invalidate('expire', key, rest[0], rest);
   }
 
   /**
@@ -530,24 +531,21 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
    */
   expireByTag(tag: string, options?: InvalidationOptions): Promise<void>;
   expireByTag(tag: string, ...rest: [(InvalidationOptions | undefined)?]): Promise<void> {
-    warnIfTtlPassed('expireByTag', rest);
-    return this.#invalidateTag('expire', tag, rest[0]);
+    return this.#invalidateTag('expire', tag, rest[0], rest);
   }
 
   /**
    * Deletes every key that starts with the `prefix` of this cache.
    *
-   * **Warning:** If the cache has no `prefix`, this deletes every key in the server's database, including the keys of
-   * other programs.
-   *
    * @returns The number of deleted keys. It may be too low if a failover interrupts the call.
    * @throws {ClientError} If a node makes no progress for `invalidationDeadline`. The client does not retry after that.
+   * @throws {ClientError} `ARGUMENT` if the cache has no prefix, unless it is purely in memory.
    * @example
    * const cache = createCache({ url, prefix: 'shop:' });
    * await cache.clear(); // Deletes all keys that start with 'shop:'.
    */
   clear(): Promise<number> {
-    return this.#clear(() => escapeName(this.#prefix));
+    return this.#clear(() => escapeName(checkClear(this.#prefix, this.#core.reachesServer)));
   }
 
   /**
@@ -572,7 +570,7 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
    * Keys in events and statistics include the prefix of the part. A part is cheap to create and need not be closed.
    *
    * @typeParam T The type of the part's values. If you pass a `schema`, it is inferred from that schema.
-   * @param prefix A non-empty prefix for the keys of the part.
+   * @param prefix The prefix for the keys of the part. It must end with a separator such as `:`, and not with a letter or a digit.
    * @param options The options of the part. Options that you omit are inherited from this cache, and `tags` are
    *   added to the tags of this cache.
    * @returns The new part.
@@ -582,7 +580,7 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
    * await users.get(7); // Reads the key 'user:7'.
    */
   part<T = V>(prefix: string, options?: PartOptions<T>): Cache<T, number> {
-    const part = this.#part + checkPrefix(prefix, 'use the cache itself');
+    const part = this.#part + checkPartPrefix(prefix);
     return new Cache(this.#core, resolvePartOptions(options, this.#defaults, this.#core.groups), part);
   }
 
@@ -771,22 +769,35 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
     return resolveLoadOptions(options, this.#defaults, this.#core.groups);
   }
 
-  #invalidate(kind: InvalidationKind, key: Key, options?: InvalidationOptions): Promise<boolean> {
-    return this.#change(kind, key, () =>
-      this.#core.invalidator.invalidateKey(
+  /** @param ofExpire The arguments of `expire` that follow the key. */
+  #invalidate(
+    kind: InvalidationKind,
+    key: Key,
+    options?: InvalidationOptions,
+    ofExpire?: readonly unknown[],
+  ): Promise<boolean> {
+    return this.#change(kind, key, () => {
+      if (ofExpire !== undefined) checkHasNoTtl('expire', ofExpire);
+      return this.#core.invalidator.invalidateKey(
         nameOf(this.#prefix, key),
         kind,
-        this.#resolve(onlyPending(kind, options)),
-      ),
-    );
+        this.#resolve(onlyPending(options)),
+      );
+    });
   }
 
-  #invalidateTag(kind: InvalidationKind, tag: string, options?: InvalidationOptions): Promise<void> {
-    return this.#change(kind, tag, (writer) =>
-      this.#core.withFollowers(writer.invalidateTag(tag, kind, this.#resolve(onlyPending(kind, options))), {
+  #invalidateTag(
+    kind: InvalidationKind,
+    tag: string,
+    options?: InvalidationOptions,
+    ofExpire?: readonly unknown[],
+  ): Promise<void> {
+    return this.#change(kind, tag, (writer) => {
+      if (ofExpire !== undefined) checkHasNoTtl('expireByTag', ofExpire);
+      return this.#core.withFollowers(writer.invalidateTag(tag, kind, this.#resolve(onlyPending(options))), {
         tag,
-      }),
-    );
+      });
+    });
   }
 
   #clear(prefixOf: () => string): Promise<number> {
@@ -816,14 +827,9 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
  * Extracts `allowPending` from the options. Other arguments are ignored, such as the array index that
  * `keys.map(cache.delete, cache)` passes.
  */
-function onlyPending(
-  kind: InvalidationKind,
-  options: InvalidationOptions | undefined,
-): LoadOptions | undefined {
+function onlyPending(options: InvalidationOptions | undefined): LoadOptions | undefined {
   if (options === undefined) return undefined;
-  // `warnIfTtlPassed` has a more helpful warning for this mistake.
-  const isTtlOfExpire = kind === 'expire' && Object(options).ttl !== undefined;
-  if (!isTtlOfExpire) warnOfOtherOptions(options, 'allowPending', INVALIDATIONS);
+  warnOfOtherOptions(options, 'allowPending', INVALIDATIONS);
   const isGiven = typeof options === 'object' && options !== null && 'allowPending' in options;
   return isGiven ? { allowPending: options.allowPending } : undefined;
 }

@@ -195,7 +195,7 @@ test('nuthatch call fails if an invalidation has reached only one of several sha
   const commands = ['FLUSHALL', 'FLUSHDB', 'LEASE.DELTAG', 'LEASE.EXPIRETAG', 'LEASE.VOID'];
   const all = await call('flushall\nFLUSHDB\nLEASE.DELTAG a\nLEASE.EXPIRETAG a\nLEASE.VOID a\n');
   assert.deepEqual([all.code, all.stderr.match(/^\S+(?= reached only the shard of )/gm)], [1, commands]);
-  assert.match(all.stderr, /run `nuthatch invalidate --no-prefix --all`/);
+  assert.match(all.stderr, /run `nuthatch invalidate --prefix PREFIX --all`/);
   assert.equal((await call('MULTI\nFLUSHALL\nEXEC\nPING\n', '--resp', '3')).code, 1);
   assert.equal(
     (await call('FLUSHALL\n', '--user', 'flusher', '-a', 'secret')).code,

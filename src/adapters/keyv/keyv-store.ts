@@ -81,8 +81,7 @@ class Store implements KeyvStore {
   readonly #cache: Cache;
   readonly #detector = new SharedStoreDetector();
   #namespace: string | undefined;
-  #part!: Cache;
-  #readThrough: ReadThrough | undefined;
+  #current!: { readonly part: Cache; readonly readThrough: ReadThrough | undefined };
 
   constructor(cache: Cache, options: KeyvStoreOptions) {
     this.opts = { ...options };
@@ -105,8 +104,18 @@ class Store implements KeyvStore {
     // Colons are escaped, or clearing the namespace 'a' would also clear the namespace 'a:b'.
     const escaped = String(namespace ?? '').replace(/[%:]/g, encodeURIComponent);
     this.#namespace = namespace;
-    this.#part = this.#cache.part(`keyv:${escaped}:`, partOptions);
-    this.#readThrough = this.opts.readThrough ? new ReadThrough(this.#part) : undefined;
+    const part = this.#cache.part(`keyv:${escaped}:`, partOptions);
+    this.#current = { part, readThrough: this.opts.readThrough ? new ReadThrough(part) : undefined };
+  }
+
+  get #part(): Cache {
+    this.#detector.check();
+    return this.#current.part;
+  }
+
+  get #readThrough(): ReadThrough | undefined {
+    this.#detector.check();
+    return this.#current.readThrough;
   }
 
   get<T>(key: string): Promise<T | undefined> {
@@ -149,7 +158,7 @@ class Store implements KeyvStore {
   }
 
   disconnect(): Promise<void> {
-    return this.#part.settled();
+    return this.#cache.settled();
   }
 
   // Forwarding `cacheError` would do harm: Keyv 5 drops an error that has no listener, and Keyv 6 throws it.

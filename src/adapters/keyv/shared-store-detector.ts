@@ -1,5 +1,5 @@
 /**
- * Warns if Keyv instances with different namespaces use the same store. A store has only one namespace, and its methods are
+ * Refuses a second Keyv instance with another namespace on the same store. A store has only one namespace, and its methods are
  * not told which instance calls them, so it cannot keep their values apart.
  *
  * An application may also change the namespace of its only instance, or add a listener to the store. The detector therefore
@@ -9,13 +9,15 @@
  *   Keyv 6           read the namespace, and add a listener; it assigns a namespace afterwards only if it has one
  */
 
-import { warnOnce } from '../../engines/index.js';
+import { ClientError } from '../../client/index.js';
 import { shown } from '../check-options.js';
 
 export class SharedStoreDetector {
   #lastStep: 'read' | 'listen' | undefined;
-  /** The Keyv instance that took over the store last. */
-  #instance: { namespace: string | undefined } | undefined;
+  #instances = 0;
+  #namespace: string | undefined;
+  /** True if the newest instance has not assigned a namespace. */
+  #isUnassigned = false;
 
   namespaceRead(): void {
     this.#lastStep = 'read';
@@ -26,27 +28,41 @@ export class SharedStoreDetector {
     else this.#lastStep = 'listen';
   }
 
+  /** @throws {ClientError} `ARGUMENT` if another instance relies on the current namespace. */
   namespaceAssigned(namespace: string | undefined): void {
     if (this.#lastStep === 'listen') this.#addInstance();
+    const isNew = this.#isUnassigned;
     this.#lastStep = undefined;
-    if (this.#instance !== undefined) this.#instance.namespace = namespace;
+    this.#isUnassigned = false;
+    if (this.#instances > 1 && namespace !== this.#namespace) {
+      // The constructor of the new instance fails, so the store stays with the earlier ones.
+      if (isNew) this.#instances--;
+      throw this.#refusal(namespace);
+    }
+    this.#namespace = namespace;
+  }
+
+  /**
+   * Call this before each operation. Only then is it certain that a new instance of Keyv 6 has no namespace.
+   *
+   * @throws {ClientError} `ARGUMENT` if that instance would use the namespace of another one.
+   */
+  check(): void {
+    this.#lastStep = undefined;
+    if (this.#isUnassigned && this.#instances > 1 && this.#namespace !== undefined)
+      throw this.#refusal(undefined);
   }
 
   #addInstance(): void {
-    const previous = this.#instance;
-    const next = { namespace: undefined };
-    this.#instance = next;
+    this.#instances++;
+    this.#isUnassigned = true;
     this.#lastStep = undefined;
-    // The namespace of the new instance is known once its constructor has returned.
-    if (previous !== undefined)
-      void Promise.resolve().then(() => warnIfDifferent(previous.namespace, next.namespace));
   }
-}
 
-function warnIfDifferent(first: string | undefined, second: string | undefined): void {
-  if (first === second) return;
-  warnOnce({
-    code: 'KEYV_STORE_SHARED',
-    message: `Two Keyv instances with the namespaces ${shown(first)} and ${shown(second)} use the same store, so they can read and clear each other's values. Call createKeyvStore once for each Keyv instance.`,
-  });
+  #refusal(other: string | undefined): ClientError {
+    return new ClientError(
+      'ARGUMENT',
+      `Two Keyv instances with the namespaces ${shown(this.#namespace)} and ${shown(other)} cannot use the same store, because they would read and clear each other's values. Call createKeyvStore once for each Keyv instance.`,
+    );
+  }
 }

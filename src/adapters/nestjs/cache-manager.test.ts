@@ -138,7 +138,7 @@ test('wrap returns the previous value during and after a failed refresh, but not
       'refresh',
     );
   await manager.set('key', 'old', DAY_MS);
-  const error = Object.assign(new Error('no database'), { status: 404 });
+  const error = Object.assign(new Error('no database'), { status: 503 });
   const failed = refreshed();
   let during: string | undefined;
   await wrap(async () => {
@@ -151,6 +151,20 @@ test('wrap returns the previous value during and after a failed refresh, but not
   assert.equal(await wrap(() => manager.del('key').then(() => 'stale')), 'old');
   await overtaken;
   assert.equal(await wrap(async () => 'fresh'), 'fresh');
+});
+
+test('wrap no longer returns the previous value once a refresh has been denied', async () => {
+  const { manager } = setUp();
+  const denial = Object.assign(new Error('Forbidden'), { status: 403 });
+  const wrap = () => manager.wrap('key', () => Promise.reject(denial), 10 * DAY_MS, 3 * DAY_MS);
+  await manager.set('key', 'old', DAY_MS);
+  const refreshed = once(
+    manager.on('refresh', () => {}),
+    'refresh',
+  );
+  assert.equal(await wrap(), 'old');
+  await refreshed;
+  await assert.rejects(wrap(), denial);
 });
 
 test('listeners receive results and errors until they are removed', async () => {

@@ -4,9 +4,8 @@
  */
 import { randomUUID } from 'node:crypto';
 import { EventEmitter } from 'node:events';
-import { durationMs } from '../../base/index.js';
-import { AdapterApi, currentInheritance } from '../../client/adapter-api.js';
-import { type Cache, ClientError, type Duration, type Loader, type Restored } from '../../client/index.js';
+import { AdapterApi } from '../../client/adapter-api.js';
+import type { Cache, Duration, Loader, Restored } from '../../client/index.js';
 import { wrapUnwatched } from '../../engines/index.js';
 import { checkCache, checkOptions, type OptionRule } from '../check-options.js';
 import { type Entry, lifetime, milliseconds, setEntries } from '../lifetimes.js';
@@ -80,11 +79,6 @@ const METHODS = [
   'cacheId',
 ] as const;
 
-/** The LOAD_FAILED errors that loaders have thrown, because they read another key whose error the cache remembers. */
-const nestedFailures = new WeakSet<ClientError>();
-/** The load that replaces a remembered error. The calls that shared a read get the same error, and so share this load. */
-const replacementLoads = new WeakMap<ClientError, Promise<unknown>>();
-
 /** A number of milliseconds, or a function that computes it from the value. */
 type Milliseconds<T> = number | ((value: T) => number);
 
@@ -115,7 +109,6 @@ export class CacheManager {
   readonly #id = randomUUID();
   readonly #refresher: Refresher;
   readonly #refreshThreshold: number | undefined;
-  readonly #sharesErrors: boolean;
 
   /** @internal */
   constructor(cache: Cache, { errorTtl = 0, refreshThreshold }: CacheManagerOptions = {}) {
@@ -127,7 +120,6 @@ export class CacheManager {
       this.#events.emit('refresh', { ...data, value: restoreBuffers(data.value) }),
     );
     this.#refreshThreshold = refreshThreshold;
-    this.#sharesErrors = durationMs(errorTtl) > 0;
     for (const name of METHODS) Object.assign(this, { [name]: this[name].bind(this) });
   }
 
@@ -219,15 +211,10 @@ export class CacheManager {
     if (typeof load !== 'function') return this.#cache.getOrLoad(key, load);
     let loaded: T | undefined;
     const loader: Loader<T> = async (context) => {
-      try {
-        const value = await load();
-        context.ttl = lifetime(millisecondsFor(value, ttl))?.ttl ?? context.ttl;
-        loaded = value;
-        return value;
-      } catch (error) {
-        if (isLoadFailed(error)) nestedFailures.add(error);
-        throw error;
-      }
+      const value = await load();
+      context.ttl = lifetime(millisecondsFor(value, ttl))?.ttl ?? context.ttl;
+      loaded = value;
+      return value;
     };
     const threshold = refreshThreshold ?? this.#refreshThreshold;
     const read = (): Promise<T | undefined> =>
@@ -235,20 +222,8 @@ export class CacheManager {
         ? this.#cache.getOrLoad(key, loader)
         : this.#refresher.read(key, loader, (value) => thresholdMsOf(value, threshold));
     const onValue = (value: T | undefined): T | undefined => loaded ?? restoreBuffers(value);
-    const onError = (error: unknown): T | Promise<T> => {
-      if (this.#sharesErrors || !isLoadFailed(error) || nestedFailures.has(error)) throw error;
-      // The server passes on the errors of processes that do share them, such as those of an earlier release.
-      // A call inside a loader cannot share the replacement, because that loader must inherit the tags of what `load` reads.
-      if (currentInheritance() !== undefined) return load();
-      if (!replacementLoads.has(error))
-        replacementLoads.set(
-          error,
-          Promise.resolve().then(() => load()),
-        );
-      return replacementLoads.get(error) as Promise<T>;
-    };
-    // Inside another loader, these handlers must not count as awaiting the result, or a prefetch could look like a cycle.
-    return wrapUnwatched(read, (start) => start().then(onValue, onError));
+    // Inside another loader, this handler must not count as awaiting the result, or a prefetch could look like a cycle.
+    return wrapUnwatched(read, (start) => start().then(onValue));
   }
 
   /** Adds a listener for `get`, `mget`, `set`, `mset`, `del`, `mdel`, `clear` or `refresh`. */
@@ -296,10 +271,6 @@ export class CacheManager {
       },
     );
   }
-}
-
-function isLoadFailed(error: unknown): error is ClientError {
-  return error instanceof ClientError && error.code === 'LOAD_FAILED';
 }
 
 function thresholdMsOf<T>(stored: T, threshold: Milliseconds<T>): number {

@@ -12,7 +12,8 @@ import {
   type Restored,
 } from '../../client/index.js';
 import { shown } from '../check-options.js';
-import { defaultKey } from './default-key.js';
+import { APPLICATION, Application } from './application.js';
+import { checkIsSingleton, defaultKey, isFirstInstance, markDefaultKey } from './default-key.js';
 
 /**
  * The options of `@Cached`: those of `cache.getOrLoad`, and a `key`.
@@ -22,9 +23,11 @@ import { defaultKey } from './default-key.js';
 export interface CachedOptions<A extends unknown[] = never[]> extends Omit<LoadOptions, 'tags'> {
   /**
    * The key, or a function that computes it from the arguments of the method. A key is a string or a safe integer, and
-   * `7` is the same key as `'7'`. By default, the key looks like the call, such as `UsersService.find(7)`.
+   * `7` is the same key as `'7'`. The function receives the instance as `this`. By default, the key looks like the call, such
+   * as `UsersService.find(7)`. The option is required if the class has several instances, or is request-scoped or transient.
    */
-  readonly key?: string | number | ((...args: A) => string | number);
+  // biome-ignore lint/suspicious/noExplicitAny: A decorator's options cannot know the class.
+  readonly key?: string | number | ((this: any, ...args: A) => string | number);
   /** The tags of the value, or a function that computes them from the arguments of the method. Default: none. */
   readonly tags?: readonly string[] | ((...args: A) => readonly string[]);
 }
@@ -49,6 +52,8 @@ const metadata = Reflect as unknown as {
 };
 /** The name of the metadata in which `@Inject()` lists the properties of a class. */
 const INJECTED_PROPERTIES = 'self:properties_metadata';
+/** The name of the metadata in which `@Optional()` lists the properties of a class. */
+const OPTIONAL_PROPERTIES = 'optional:properties_metadata';
 
 /**
  * Caches the results of an async method of a provider or a controller with `cache.getOrLoad`. The result must depend only
@@ -56,7 +61,7 @@ const INJECTED_PROPERTIES = 'self:properties_metadata';
  *
  * @param options The key, and options that override the defaults of the cache.
  * @returns The decorator.
- * @throws {ClientError} `OPTIONS` if an option is invalid, at the latest when NestJS creates the instance.
+ * @throws {ClientError} `OPTIONS` if an option is invalid, or if `key` is required, at the latest when NestJS creates the instance.
  * @example
  * ```ts
  * @Cached({ key: (id: number) => `user:${id}`, ttl: '10m' })
@@ -91,11 +96,15 @@ export function Cached<A extends unknown[] = any[]>(
       );
     const label = `${prototype.constructor.name}.${String(name)}`;
     const bound = Symbol(label);
+    if (key === undefined) requireSingleton(prototype, label);
     // NestJS quotes this description if it cannot inject the cache.
-    injectCache(
+    injectProperty<Cache>(
       prototype,
-      `the cache of @Cached() on ${label}, from NuthatchModule.forRoot()`,
+      Symbol(`the cache of @Cached() on ${label}, from NuthatchModule.forRoot()`),
+      Cache,
       (instance, cache) => {
+        if (key === undefined && !checkedInstances.has(instance))
+          checkIsSingleton(instance, () => isFirstInstance(cache, instance));
         const resolved = { ...options, key: key ?? defaultKey(cache, instance, prototype, label) };
         const value = cachedCall(cache, method, resolved as ResolvedOptions);
         Object.defineProperty(instance, bound, { value, configurable: true });
@@ -114,20 +123,38 @@ export function Cached<A extends unknown[] = any[]>(
   };
 }
 
-/** Makes NestJS call `onInject` for each instance of a class, right after its constructor. */
-function injectCache(
+/** The instances that their application has confirmed as the only ones of their class. */
+const checkedInstances = new WeakSet<object>();
+
+/** The application is optional, because a test may provide the `Cache` without the module. */
+function requireSingleton(prototype: object, label: string): void {
+  const property = Symbol(APPLICATION);
+  markDefaultKey(prototype, label);
+  appendMetadata(prototype, OPTIONAL_PROPERTIES, property);
+  injectProperty(prototype, property, APPLICATION, (instance, application) => {
+    if (!(application instanceof Application)) return;
+    checkIsSingleton(instance, () => application.isSingleton(instance));
+    checkedInstances.add(instance);
+  });
+}
+
+/** Makes NestJS call `onInject` for each instance of a class, right after its constructor, in the order of these calls. */
+function injectProperty<T>(
   prototype: object,
-  description: string,
-  onInject: (instance: object, cache: Cache) => void,
+  key: symbol,
+  type: unknown,
+  onInject: (instance: object, provided: T) => void,
 ): void {
-  const key = Symbol(description);
   Object.defineProperty(prototype, key, {
-    set(cache: Cache) {
-      onInject(this, cache);
+    set(provided: T) {
+      onInject(this, provided);
     },
   });
-  const others = (metadata.getMetadata(INJECTED_PROPERTIES, prototype.constructor) ?? []) as unknown[];
-  metadata.defineMetadata(INJECTED_PROPERTIES, [...others, { key, type: Cache }], prototype.constructor);
+  appendMetadata(prototype, INJECTED_PROPERTIES, { key, type });
+}
+
+function appendMetadata({ constructor: type }: object, name: string, item: unknown): void {
+  metadata.defineMetadata(name, [...((metadata.getMetadata(name, type) ?? []) as unknown[]), item], type);
 }
 
 function cachedCall(
@@ -142,7 +169,7 @@ function cachedCall(
   return (instance, args) => {
     try {
       return cache.getOrLoad(
-        typeof key === 'function' ? key(...args) : key,
+        typeof key === 'function' ? key.apply(instance, args) : key,
         () => method.apply(instance, args),
         typeof tags === 'function' ? { ...options, tags: tags(...args) } : options,
       );

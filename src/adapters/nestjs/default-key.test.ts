@@ -16,10 +16,25 @@ test('a key looks like the call', () => {
   }
   assert.equal(keyOf(), 'Users.find()');
   assert.equal(keyOf(7, 'Ada', [null, 1n]), 'Users.find(7,"Ada",[null,1n])');
-  assert.equal(keyOf(new Date(0)), 'Users.find("1970-01-01T00:00:00.000Z")');
-  assert.equal(keyOf(new Query()), 'Users.find(Query{"active":true,"page":2})');
-  for (const query of [{ active: true, page: 2 }, runInNewContext('({ page: 2, active: true })')])
-    assert.equal(keyOf(query), 'Users.find({"active":true,"page":2})');
+  assert.equal(keyOf(new Date(0)), 'Users.find(Date("1970-01-01T00:00:00.000Z"))');
+  assert.equal(keyOf(new Query()), 'Users.find(Query{ "page": 2, "name": undefined, "active": true })');
+  for (const query of [{ page: [2] }, runInNewContext('({ page: [2] })')])
+    assert.equal(keyOf(query), 'Users.find({ "page": [2] })');
+});
+
+class Day {
+  readonly zone: string;
+  constructor(zone: string) {
+    this.zone = zone;
+  }
+  toJSON(): string {
+    return '2020-01-01';
+  }
+}
+
+test('what toJSON hides counts, but does not appear in the key', () => {
+  assert.equal(keyOf(new Day('Asia/Tokyo')), keyOf(new Day('Asia/Tokyo')));
+  assert.doesNotMatch(keyOf(new Day('Asia/Tokyo')), /Tokyo/);
 });
 
 test('different arguments have different keys', () => {
@@ -36,6 +51,20 @@ test('different arguments have different keys', () => {
     [Number.NaN],
     [{}],
     [[]],
+    [0],
+    [-0],
+    [{ name: 'ASC', price: 'ASC' }],
+    [{ price: 'ASC', name: 'ASC' }],
+    [{ name: undefined }],
+    [{ name: null }],
+    [new Date(0)],
+    [new Date(0).toJSON()],
+    [Buffer.from('a')],
+    [Buffer.from('a').toJSON()],
+    [new URL('https://example.com/')],
+    ['https://example.com/'],
+    [new Day('UTC')],
+    [new Day('Asia/Tokyo')],
     [],
   ];
   assert.equal(new Set(calls.map((args) => keyOf(...args))).size, calls.length);
@@ -54,6 +83,9 @@ test('an argument whose contents cannot be written out is an error', () => {
     new Map(),
     { ids: new Set() },
     /a/,
+    new Array(1),
+    Object.assign([1], { total: 2 }),
+    { toJSON: () => 1, hidden: new Map() },
     () => {},
     Symbol(),
     new (class extends Tenant {})(),

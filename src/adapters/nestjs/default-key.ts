@@ -1,7 +1,10 @@
 /**
- * The default keys of `@Cached`, which look like the call: `UsersService.find(7,{"active":true})`. Two calls that may
- * return different results must never share a key, so anything that cannot be written out completely is an error.
+ * The default keys of `@Cached`, which look like the call: `UsersService.find(7,{ "active": true })`. Two calls that may
+ * return different results must never share a key, so anything that cannot be written out completely is an error. So is a
+ * method whose result may depend on its instance. Even the order of properties counts, because it is the sort order for many ORMs.
  */
+import { createHash } from 'node:crypto';
+import { types } from 'node:util';
 import { type Cache, ClientError } from '../../client/index.js';
 import { shown } from '../check-options.js';
 
@@ -11,6 +14,34 @@ const REMEDY = 'Set the key option of @Cached().';
 
 /** The class that uses each name, for each cache. */
 const owners = new WeakMap<Cache, Map<string, unknown>>();
+/** The first instance of each class, for each cache. */
+const firstInstances = new WeakMap<Cache, Map<unknown, object>>();
+/** A prototype with this property has a method with a default key. Its value is the label of that method. */
+const HAS_DEFAULT_KEY = Symbol('has a default key');
+
+export function markDefaultKey(prototype: object, label: string): void {
+  Object.defineProperty(prototype, HAS_DEFAULT_KEY, { value: label, configurable: true });
+}
+
+/**
+ * @param target An instance or a prototype. `isSingleton` is called only if it has a method with a default key.
+ * @throws {ClientError} `OPTIONS` if that key could stand for the results of several instances.
+ */
+export function checkIsSingleton(target: object, isSingleton: () => boolean): void {
+  const label: string | undefined = Reflect.get(target, HAS_DEFAULT_KEY);
+  if (label === undefined || isSingleton()) return;
+  throw new ClientError(
+    'OPTIONS',
+    `${label} cannot have a default key, because ${target.constructor.name} is request-scoped or transient, or has several instances, which would get each other's results. Set the key option of @Cached() to a function that includes whatever decides the result, such as the user.`,
+  );
+}
+
+export function isFirstInstance(cache: Cache, instance: object): boolean {
+  const instances = firstInstances.get(cache) ?? new Map<unknown, object>();
+  if (!instances.has(instance.constructor))
+    firstInstances.set(cache, instances.set(instance.constructor, instance));
+  return instances.get(instance.constructor) === instance;
+}
 
 /**
  * Returns the function that computes the keys of a method.
@@ -48,25 +79,46 @@ function listText(values: readonly unknown[], name: string, depth: number): stri
 function textOf(value: unknown, name: string, depth: number): string {
   if (typeof value === 'string') return JSON.stringify(value);
   if (typeof value === 'bigint') return `${value}n`;
+  if (Object.is(value, -0)) return '-0';
   if (typeof value === 'number' || typeof value === 'boolean' || value === undefined || value === null)
     return String(value);
-  if (typeof value === 'object' && depth < MAX_DEPTH) {
-    if (Array.isArray(value)) return `[${listText(value, name, depth + 1)}]`;
-    if ('toJSON' in value && typeof value.toJSON === 'function')
-      return textOf(value.toJSON(), name, depth + 1);
-    if (isData(value)) {
-      const entries = Object.entries(value).filter(([, item]) => item !== undefined);
-      const texts = entries.map(([key, item]) => `${JSON.stringify(key)}:${textOf(item, name, depth + 1)}`);
-      // DTOs of different classes may have the same properties.
-      const type = Object.getPrototypeOf(value)?.constructor?.name ?? 'Object';
-      return `${type === 'Object' ? '' : type}{${texts.sort().join(',')}}`;
-    }
-  }
+  const text =
+    typeof value === 'object' && depth < MAX_DEPTH ? objectText(value, name, depth + 1) : undefined;
+  if (text !== undefined) return text;
   const what = depth < MAX_DEPTH ? shown(value) : `more than ${MAX_DEPTH} levels of objects`;
   throw new ClientError(
     'ARGUMENT',
     `The arguments of ${name} contain ${what}, which cannot be part of a key. ${REMEDY}`,
   );
+}
+
+function objectText(value: object, name: string, depth: number): string | undefined {
+  // Objects of different classes may have the same properties, or the same JSON.
+  const type: string = Object.getPrototypeOf(value)?.constructor?.name ?? 'Object';
+  if (Array.isArray(value)) {
+    // An array with holes or further properties has more to it than its items.
+    if (Reflect.ownKeys(value).length !== value.length + 1) return undefined;
+    return `${type === 'Array' ? '' : type}[${listText(value, name, depth)}]`;
+  }
+  if (types.isUint8Array(value)) return `${type}("${Buffer.from(value).toString('hex')}")`;
+  if ('toJSON' in value && typeof value.toJSON === 'function')
+    return `${type}(${textOf(value.toJSON(), name, depth)})${stateText(value, name, depth)}`;
+  if (!isData(value)) return undefined;
+  const texts = Object.entries(value).map(
+    ([key, item]) => ` ${JSON.stringify(key)}: ${textOf(item, name, depth)}`,
+  );
+  return `${type === 'Object' ? '' : type}{${texts.join(',')} }`;
+}
+
+/** `toJSON` may leave out properties that decide the result, such as a time zone. They are hashed, because they may be secret. */
+function stateText(value: object, name: string, depth: number): string {
+  const state = Reflect.ownKeys(value)
+    .map((key) => [String(key), Reflect.get(value, key)])
+    .filter(([, item]) => typeof item !== 'function');
+  if (state.length === 0) return '';
+  return `#${createHash('sha256')
+    .update(listText(state, name, depth))
+    .digest('base64url')}`;
 }
 
 /** True for plain objects and DTOs. An object with methods, such as a Map, may have state that its properties do not show. */

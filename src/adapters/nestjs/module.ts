@@ -3,10 +3,10 @@
  * with NestJS 11, which is CommonJS, and with NestJS 12, which consists of ES modules.
  */
 import { Cache, type CacheOptions, ClientOptionsError, createCache } from '../../client/index.js';
-import { warnOnce } from '../../engines/index.js';
 import { checkFramework } from '../check-framework.js';
 import { aBoolean, checkOptions, type OptionRule } from '../check-options.js';
 import { milliseconds } from '../lifetimes.js';
+import { APPLICATION, createApplication, type ProviderRecord } from './application.js';
 import { CACHE_MANAGER, type CacheManagerOptions, createCacheManager } from './cache-manager.js';
 
 /**
@@ -116,33 +116,23 @@ export class NuthatchModule {
           inject: [Cache],
           useFactory: (cache: Cache) => createCacheManager(cache, managerOptions.get(cache)),
         },
+        { provide: APPLICATION, useFactory: createApplication },
         { provide: 'NUTHATCH_SHUTDOWN', inject: [Cache], useFactory: createShutdownHook },
       ],
-      exports: [Cache, CACHE_MANAGER],
+      exports: [Cache, CACHE_MANAGER, APPLICATION],
     };
     return dynamicModule;
   }
 }
 
-/**
- * Accepts a `ttl` that was written for `CacheModule`, such as the string of digits that `ConfigService` returns. A `ttl` of 0
- * keeps the meaning that it has in `createCache`, because an application may rely on it to turn caching off.
- */
+/** Accepts a `ttl` that was written for `CacheModule`, such as the string of digits that `ConfigService` returns. */
 function withMigratedTtl(options: CacheOptions): CacheOptions {
   const ttl = milliseconds(options.ttl as number | undefined);
-  if (ttl === 0) {
-    warnOnce({
-      code: 'ZERO_TTL',
-      message:
-        "NuthatchModule has a ttl of 0, so it stores only values that have a ttl of their own. In CacheModule, 0 means no expiry. Set ttl to Infinity for that, or to '0s' if you want to store nothing.",
-    });
-  }
+  if (ttl === 0)
+    throw new ClientOptionsError([
+      "A ttl of 0 is ambiguous, because it means no expiry in CacheModule, but stores nothing here. Set ttl to Infinity for no expiry, or to '0s' to store nothing.",
+    ]);
   return ttl === undefined || ttl === options.ttl ? options : { ...options, ttl };
-}
-
-/** The part of NestJS's record of a provider that leads to its module. NestJS calls a factory as a method of that record. */
-interface ProviderRecord {
-  readonly host?: { distance: number };
 }
 
 /**

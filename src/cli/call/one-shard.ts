@@ -8,8 +8,8 @@ import { rawReply } from './reply-text.js';
 
 /** For each command that invalidates values, the flags with which `nuthatch invalidate` does so on all shards. */
 const invalidateFlags: ReadonlyMap<string, string> = new Map([
-  ['FLUSHALL', '--no-prefix --all'],
-  ['FLUSHDB', '--no-prefix --all'],
+  ['FLUSHALL', '--prefix PREFIX --all'],
+  ['FLUSHDB', '--prefix PREFIX --all'],
   ['LEASE.DELTAG', '--prefix PREFIX --tag TAG'],
   ['LEASE.EXPIRETAG', '--prefix PREFIX --tag TAG --expire'],
   ['LEASE.VOID', '--prefix PREFIX --starting-with STRING'],

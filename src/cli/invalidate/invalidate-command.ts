@@ -20,10 +20,7 @@ export function addInvalidate(program: Command): void {
       '--table <tables...>',
       'Delete the values of nuthatch/postgres that depend on these tables. This also deletes all values with maxAge, and the results of all cached queries',
     )
-    .option(
-      '--all',
-      'Delete all keys of the cache. With --no-prefix, this includes the keys of other programs',
-    )
+    .option('--all', 'Delete all keys of the cache. It needs --prefix')
     .option('--expire', 'Mark the values of --key and --tag as stale instead of deleting them')
     .option(
       '--no-followed',

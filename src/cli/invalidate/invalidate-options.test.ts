@@ -27,6 +27,7 @@ describe('the options of nuthatch invalidate', () => {
       [{ prefix: '', all: true }, /^--prefix is empty/],
       [{ prefix: 'shop:' }, /^There is nothing to invalidate/],
       [{ prefix: 'shop:', startingWith: [''] }, /^--starting-with has an empty value/],
+      [{ prefix: false, all: true }, /^--all needs --prefix/],
       [{ prefix: false, tag: ['a', ''] }, /^--tag has an empty value/],
       [{ prefix: 'shop:', key: ['a\r', 'b\r'] }, /^A value of --key contains a line break/],
       [{ prefix: 'shop:', tag: ['a\nb', '*'] }, /^A value of --tag contains a line break/],

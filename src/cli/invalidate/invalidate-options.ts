@@ -54,6 +54,8 @@ function* nameProblems(flags: InvalidateFlags): Generator<string> {
   const isNamed = (key ?? tag ?? startingWith) !== undefined;
   if (!isNamed && !all && !table)
     yield 'There is nothing to invalidate. Pass --key, --tag, --starting-with, --table or --all.';
+  if (all && flags.prefix === false)
+    yield '--all needs --prefix, because it would otherwise delete the keys of all other programs too. Use --starting-with, or send FLUSHDB to every primary to empty the database.';
   if (isNamed && all)
     yield '--all cannot be combined with --key, --tag or --starting-with. Remove one of them.';
   if (table && (isNamed || all || followed === false))

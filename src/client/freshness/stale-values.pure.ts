@@ -21,6 +21,7 @@
  *   decision is made each time the server answers. If the period ends during a load, the read that runs the loader can
  *   therefore still fall back, but a read that waits for it and asks again cannot.
  * - A call with `forceFresh` has no grace periods.
+ * - An error that is an answer, such as a 404 error, is no failure, and deletes the stale value (load/answer-errors.ts).
  *
  * The options of the call that stores a value decide how long it is retained. The options of each read decide whether that
  * read uses it.

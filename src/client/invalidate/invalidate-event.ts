@@ -11,6 +11,7 @@ import {
   isTagName,
   type Timer,
 } from '../../engines/index.js';
+import { isFailureMark } from '../load/failure-marks.js';
 import type { Reporter } from '../observe/reporter.js';
 
 /** The interval of the timer that keeps the process alive. Its exact length does not matter. */
@@ -50,6 +51,7 @@ export class InvalidateEvent {
     this.#feed = this.#sources.startFeed(
       this.#prefix,
       (name) => {
+        if (name !== undefined && isFailureMark(name)) return;
         // The invalidation of a tag is reported without a key, because any key may have the tag.
         const isKey = name !== undefined && !isTagName(name);
         reporter.events.emit('invalidate', { key: isKey ? reporter.keyOf(name) : undefined });

@@ -70,6 +70,8 @@ export interface RegionStorage {
 export interface RegionOptions {
   /** The prefix of this cache's keys in the region. */
   readonly prefix: string;
+  /** See `RetryPumpOptions.isPrefixShared`. */
+  readonly isPrefixShared?: boolean;
   readonly events: Events;
   readonly time: TimeSource;
   readonly random: RandomSource;

@@ -52,7 +52,7 @@ export function startRegions(
   options: RegionOptions,
 ): RegionSet | undefined {
   if (storages.length === 0) return undefined;
-  const stored = { ...options, prefix: keyPrefix + options.prefix };
+  const stored = { ...options, prefix: keyPrefix + options.prefix, isPrefixShared: options.prefix === '' };
   return new RegionSet(
     storages.map((storage) => new Region(storage, stored)),
     keyPrefix,

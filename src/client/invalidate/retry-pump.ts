@@ -62,6 +62,8 @@ export interface RetryTarget {
 export interface RetryPumpOptions {
   readonly queue: Partial<RetryQueueOptions>;
   readonly barriers: Barriers;
+  /** True if the prefix of the barriers is only the `keyPrefix` of a Redis client, under which the application has other keys too. */
+  readonly isPrefixShared?: boolean;
   readonly time: TimeSource;
   readonly random: RandomSource;
   /** Returns the longest lifetime of any value that this cache has stored. */
@@ -75,6 +77,8 @@ export class RetryPump {
   readonly #barriers: Barriers;
   readonly #time: TimeSource;
   readonly #isUnsent: boolean;
+  /** A cache without a prefix of its own must not delete by prefix, because that could delete the keys of other programs. */
+  readonly #mayWiden: boolean;
   /** The scans and batches in flight. They can take longer than the pause before their next attempt, which is then skipped. */
   readonly #running = new Set<string>();
   #inFlight = 0;
@@ -82,16 +86,19 @@ export class RetryPump {
   #timerDueMs = Number.POSITIVE_INFINITY;
   #isClosed = false;
 
-  constructor(target: RetryTarget, { queue, barriers, time, random, longestMs }: RetryPumpOptions) {
+  constructor(
+    target: RetryTarget,
+    { queue, barriers, isPrefixShared, time, random, longestMs }: RetryPumpOptions,
+  ) {
     this.#target = target;
     this.#barriers = barriers;
     this.#time = time;
     this.#isUnsent = queue.isUnsent === true;
+    this.#mayWiden = barriers.prefix !== '' && !isPrefixShared;
     this.queue = new RetryQueue(random, {
       ...retryQueueDefaults,
       ...queue,
-      // A cache without a prefix must not delete by prefix, because that could delete the keys of other programs.
-      unscannedPrefixMs: barriers.prefix === '' ? longestMs : undefined,
+      unscannedPrefixMs: this.#mayWiden ? undefined : longestMs,
     });
   }
 
@@ -190,7 +197,7 @@ export class RetryPump {
   async #scan(attempt: InvalidationAttempt): Promise<void> {
     const { scope, name } = attempt;
     const { prefix } = this.#barriers;
-    if (scope === 'prefix' && prefix === '') return;
+    if (scope === 'prefix' && !this.#mayWiden) return;
     const scanned = name.startsWith(prefix) && !isTagName(name) ? name : prefix;
     await sendClear(this.#target.engine(), this.#barriers, scanned, SCAN_PAGE_MS);
     this.#acknowledge(attempt);

@@ -12,6 +12,8 @@ import { ClientError, RESERVED, shown } from '../../engines/index.js';
 const ESCAPED = `${RESERVED}~`;
 const TO_ESCAPE = /\0tag(?=[:~])/g;
 
+const ENDS_IN_WORD = /[\p{L}\p{M}\p{N}]$/u;
+
 /** A key as the application passes it. A number stands for its decimal digits. */
 export type Key = string | number;
 
@@ -52,6 +54,15 @@ export function keyAsString(key: Key): string {
 /** Like `keyAsString`, but returns an invalid key unchanged, so that a batch fails only for that key. */
 export function batchKeyOf(key: unknown): string {
   return Number.isSafeInteger(key) ? String(key) : (key as string);
+}
+
+/**
+ * Describes the problem with a prefix that can run into its keys, or returns undefined. The prefix 'tenant:1' with the key 17, for
+ * example, would give the same name as 'tenant:11' with the key 7.
+ */
+export function missingSeparatorIn(prefix: string): string | undefined {
+  if (!ENDS_IN_WORD.test(prefix)) return undefined;
+  return `The prefix ${shown(prefix)} ends with a letter or a digit, so it would share keys with longer prefixes such as ${shown(`${prefix}1`)}. End it with a separator, as in ${shown(`${prefix}:`)}.`;
 }
 
 export function escapeName(name: string): string {

@@ -273,7 +273,7 @@ test('a read after a forced call does not get the previous value if that call ga
 
 test('a read after a forced call does not get the previous value because another load has failed', async () => {
   const world = new CacheWorld();
-  const options = { staleWhileRevalidate: '1h' } as const;
+  const options = { staleWhileRevalidate: '1h', errorTtl: '1s' } as const;
   const [cache, other] = [world.cache(options), world.cache(options)];
   await cache.set('k', 1);
   const forced = cache.getOrLoad('k', () => world.after(20, () => 2), forceFresh);

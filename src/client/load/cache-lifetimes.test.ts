@@ -44,8 +44,47 @@ test('a TTL of 0 or less also prevents caching as a call option, in `notFound` a
   }
   await read(world, cache.set('stale', 'old', { ttl: '10s' }));
   await world.pass(11_000);
-  assert.equal(await read(world, cache.getOrLoad('stale', load, { ttl: 0 })), 'old');
+  assert.equal(await read(world, cache.getOrLoad('stale', load, { ttl: -1 })), 'old');
   assert.equal(await read(world, cache.get('stale')), undefined, 'the stale value is removed too');
+});
+
+test('with a ttl of 0 and staleIfError, every read loads, and falls back to the last value', async () => {
+  const [zero, grace] = [{ ttl: 0 }, { staleIfError: '1h' }] as const;
+  for (const [ofCache, ofCall] of [
+    [{}, { ...zero, ...grace }],
+    [{ ...zero, ...grace }, {}],
+    [zero, grace],
+    [{ ...grace, staleWhileRevalidate: '1h', near: { maxBytes: '1mb' } }, { ttl: '0s' }],
+  ] as const) {
+    const cache = new CacheWorld().cache(ofCache);
+    for (const value of [1, 2, 3]) assert.equal(await cache.getOrLoad('k', () => value, ofCall), value);
+    assert.equal(await cache.getOrLoad('k', () => Promise.reject(new Error('down')), ofCall), 3);
+  }
+});
+
+test('a ttl of 0 works with its own staleWhileRevalidate, but turns off an inherited one', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache({ staleWhileRevalidate: '1h' });
+  const readThrice = async (key: string, options: object) => [
+    await read(
+      world,
+      cache.getOrLoad(key, () => 1, options),
+      0,
+    ),
+    await read(
+      world,
+      cache.getOrLoad(key, () => 2, options),
+      0,
+    ),
+    await read(
+      world,
+      cache.getOrLoad(key, () => 3, options),
+      0,
+    ),
+  ];
+  assert.deepEqual(await readThrice('own', { ttl: 0, staleWhileRevalidate: '1m' }), [1, 1, 2]);
+  assert.deepEqual(await readThrice('inherited', { ttl: 0 }), [1, 2, 3]);
+  assert.equal(await cache.peek('inherited'), undefined);
 });
 
 test('storing a value with a TTL of 0 or less deletes the key', async () => {

@@ -75,7 +75,7 @@ test('all waiting callers get the same error, and so do callers within `errorTtl
     'callers in the loading process receive the original error',
   );
   const shared = errors.filter((error) => error !== database.failure) as ClientError[];
-  assert.ok(shared.every((error) => error.code === 'LOAD_FAILED' && /no such table/.test(error.message)));
+  assert.ok(shared.every((error) => error.code === 'LOAD_FAILED' && !/no such table/.test(error.message)));
   database.failure = undefined;
   const [one] = caches as [Cache];
   await assert.rejects(read(world, one.getOrLoad('k', database.load), 10), /no such table/);

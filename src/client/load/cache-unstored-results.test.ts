@@ -55,7 +55,7 @@ for (const [result, finish] of Object.entries(results)) {
 
 test('deleting a tag ends the sharing of an error', async () => {
   const world = new CacheWorld();
-  const [cache, other] = [world.cache({ tags: ['rows'] }), world.cache()];
+  const [cache, other] = [world.cache({ tags: ['rows'], errorTtl: '1s' }), world.cache({ errorTtl: '1s' })];
   await assert.rejects(read(world, cache.getOrLoad('k', failWith({})), 0));
   await assert.rejects(
     other.getOrLoad('k', () => 'new'),

@@ -6,6 +6,7 @@
  * A read stops waiting after more than MAX_AWAITED_LOADS such loads in a row, and the reads that follow it do not wait at all.
  * They still ask the server first, so one process holds the load lease. Its first accepted fill ends the contention.
  * A read that has a stale value within `staleIfError` waits for these loads itself, and then returns that value.
+ * Loads that fail do not count (failure-marks.ts).
  *
  * Callers in the same process still wait for each other, which protects the database. Cached queries do not, because they must be no
  * slower than without the cache (see join-load.ts).
@@ -57,8 +58,8 @@ export class ContendedKeys {
     return ++streak.refusals >= MANY_REFUSALS && nowMs - streak.firstMs >= RECENT_MS;
   }
 
-  /** This runs for every hit at a server, so it avoids hashing the name. */
-  recordStored(name: string): void {
+  /** Ends the streak, because a load has been stored or has failed. This runs for every hit, so it avoids hashing the name. */
+  reset(name: string): void {
     if (this.#streaks.size > 0) this.#streaks.delete(name);
   }
 

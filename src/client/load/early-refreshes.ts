@@ -3,7 +3,8 @@
  * `refreshThreshold` of a cache manager sets a fixed time instead.
  *
  * The call that triggers a refresh waits for it (load-owner.ts), and receives the new value. It waits in a load of its own, so
- * all other callers keep getting hits. If the refresh brings no value that can be stored, the call receives its hit after all.
+ * all other callers keep getting hits. If the refresh brings no value that can be stored, the call receives its hit after all,
+ * unless the loader has thrown an answer such as a 404 error (answer-errors.ts).
  * It gives up when the hit expires, but waits for at least `waitTimeout`, so that a short `ttl` does not waste every query.
  */
 
@@ -20,8 +21,8 @@ import { type RunOptions, runLoader } from './run-loader.js';
 import { Load } from './single-flight.pure.js';
 
 /**
- * After a failed refresh, this process leaves the key alone for this long. The error is not shared through the server, where it
- * could outlast the value, and fail the reads that follow.
+ * After a failed refresh, this process leaves the key alone for this long. The failure is not remembered otherwise, because it
+ * could outlast the value, and affect the reads that follow.
  */
 const PAUSE_AFTER_FAILURE_MS = 1_000;
 
@@ -138,7 +139,11 @@ export class EarlyRefreshes {
       return false;
     } catch (error) {
       lease.sharesFailure = false;
-      return fills.handleFailure(load, lease, error, 'background').kind !== 'abandoned';
+      const failure = fills.handleFailure(load, lease, error, 'background');
+      if (failure.kind !== 'answer') return failure.kind !== 'abandoned';
+      await failure.confirmed;
+      if (timing.mode === 'foreground' && !load.isSettled) results.reject(load, 'refused', error);
+      return false;
     }
   }
 

@@ -23,6 +23,7 @@ import {
   type Answer,
   atIterationEnd,
   type HitAnswer,
+  LoadShed,
   OngoingWork,
   type ReadMode,
 } from '../../engines/index.js';
@@ -186,7 +187,7 @@ export class GetOrLoad {
     try {
       fill = fills.fill(load, lease, loaded, answer);
     } catch (error) {
-      return results.reject(load, ending, error);
+      return results.reject(load, batchOf(load.request) === undefined ? ending : 'abandoned', error);
     }
     const { stored, accepted } = fill;
     if (lease === undefined) return results.resolve(load, ending, stored);
@@ -209,8 +210,12 @@ export class GetOrLoad {
     const { results } = this;
     if (load.isSettled) return fills.failInBackground(load, lease, error);
     const failure = fills.handleFailure(load, lease, error, 'foreground');
-    if (previous?.isFallback && !load.hasLostOwner) return results.serveStale(load, previous.stale);
-    if (failure.kind !== 'query') return results.reject(load, failure.kind, error);
+    if (previous?.isFallback && !load.hasLostOwner && failure.kind !== 'answer')
+      return results.serveStale(load, previous.stale);
+    // Another key of the batch may have caused the error, so the callers that have joined it run their own loaders.
+    if (batchOf(load.request) !== undefined && !(error instanceof LoadShed))
+      return results.reject(load, 'abandoned', error);
+    if (!('confirmed' in failure)) return results.reject(load, failure.kind, error);
     if (lease === undefined) return results.reject(load, ending, error);
     return results.rejectIfConfirmed(load, failure.confirmed, error);
   }

@@ -3,7 +3,7 @@
  * they report. single-flight.pure.ts explains the difference between first and later callers.
  *
  *   ending                                                           first callers   later callers   outcome
- *   hit         the node had a fresh value, or a shared error        result          read again      hit
+ *   hit         the node had a fresh value, or a recent failure      result          read again      hit
  *   waited      the node had a fresh value after a wait              result          read again      wait
  *   stale       the node had a stale value that may be served        result          read again      stale
  *   accepted    the node confirmed the result of the loader          result          result          load
@@ -11,8 +11,9 @@
  *   bypassed    the node answered, but the read gave up on it        result          read again      bypass
  *   unanswered  no node answered                                     result          load again      bypass
  *   failed      the loader was shed, timed out or met a cycle        error           error
- *   abandoned   the loader was canceled, or its owner has left       read again      read again
+ *   abandoned   the owner has left, or the error is only its own     read again      read again
  *
+ * An error is only the owner's if its loader was canceled, or if it comes from a batch, where any other key may have caused it.
  * The result is a value or an error. A caller that receives an error always has the outcome 'error'.
  */
 

@@ -8,7 +8,6 @@ import type { Outcome } from '../observe/outcomes.js';
 import type { Reporter } from '../observe/reporter.js';
 import { fits } from '../values/schema.js';
 import type { Stored, ValueUse } from '../values/stored-value.js';
-import { rejectCanceled } from './cancellations.js';
 import { STALE } from './lineage.pure.js';
 import type { LoadEnding, ValueEnding } from './load-ending.pure.js';
 import type { Caller } from './load-request.js';
@@ -17,6 +16,9 @@ import type { Privacy } from './nested-reads.js';
 import type { Load, SingleFlight } from './single-flight.pure.js';
 
 type StartLoad = (load: Load<Caller>) => unknown;
+
+/** When each caller first had to read again because of an error that belonged to another caller. */
+const retryingSinceMs = new WeakMap<Caller, number>();
 
 export class LoadResults {
   readonly #flights: SingleFlight<Caller>;
@@ -50,10 +52,29 @@ export class LoadResults {
   }
 
   reject(load: Load<Caller>, ending: LoadEnding, error: unknown): void {
-    if (ending === 'abandoned') rejectCanceled(this.#flights, load, error, this.#time.now());
+    if (ending === 'abandoned') this.#rejectOwner(load, error);
     const { callers, next } = this.#flights.settle(load, ending);
     rejectEach(load, callers, error);
     if (next !== undefined) this.#startAgain(next);
+  }
+
+  /**
+   * Gives an error to the owner alone. The other callers then take turns, so each may have to wait for many loads that end
+   * this way. After `waitTimeout`, a caller therefore runs its own loader at once.
+   */
+  #rejectOwner(load: Load<Caller>, error: unknown): void {
+    // The owner has already left, and the error is none of the others' concern.
+    if (load.hasLostOwner) return;
+    const nowMs = this.#time.now();
+    const owners = load.callers.filter(({ request }) => request === load.request);
+    for (const owner of owners) this.#flights.leave(owner);
+    rejectEach(load, owners, error);
+    for (const caller of [...load.callers]) {
+      const sinceMs = retryingSinceMs.get(caller) ?? nowMs;
+      retryingSinceMs.set(caller, sinceMs);
+      if (caller.load === load && nowMs - sinceMs > caller.request.options.waitTimeoutMs)
+        this.#runAlone(this.#flights.separate(load, caller.request));
+    }
   }
 
   /** Lets the other callers move on, because the result is only for the owner. So is a value that the owner builds from it. */

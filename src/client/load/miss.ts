@@ -7,9 +7,11 @@
  *   wait, stale      Within `staleWhileRevalidate`, return the stale value. Otherwise, wait for the process that is
  *                    loading, and ask again. Stop waiting after `waitTimeout`, or if several loads have stored nothing
  *                    (contended-keys.pure.ts). Then return a stale value within `staleIfError`, or bypass the cache.
- *   failed           Return a stale value within `staleIfError` or `staleWhileRevalidate`, or reject with LOAD_FAILED.
+ *   failed           A call with `errorTtl` has just failed, and the server grants no load lease. Reject with LOAD_FAILED if
+ *                    this call has `errorTtl` too, and bypass the cache otherwise.
  *   unreadable hit   Mark the value as stale, and ask again (reload-unreadable.ts).
  *
+ * If a load of the key is known to have just failed, a stale value within either grace period is returned at once.
  * next-step.pure.ts chooses between these steps, and freshness/stale-values.pure.ts has the rules for the two grace periods.
  * A call with `forceFresh` has neither of them, and starts differently (force-fresh.ts). A call inside a loader has no
  * `staleWhileRevalidate` (nested-reads.ts).
@@ -30,6 +32,7 @@ import {
 import { type GracePeriods, maxWaitMs, servesIfError } from '../freshness/stale-values.pure.js';
 import { noteReloaded, readAnswer, type Stored } from '../values/stored-value.js';
 import { MAX_AWAITED_LOADS } from './contended-keys.pure.js';
+import { hasFailureMark } from './failure-marks.js';
 import type { GetOrLoad } from './get-or-load.js';
 import { STALE } from './lineage.pure.js';
 import { batchOf } from './load-batch.js';
@@ -61,6 +64,7 @@ export class Miss {
   /** The number of loads that have stored nothing while this read was waiting. It is undefined until the first answer. */
   #awaitedLoads: number | undefined;
   #hasWaited = false;
+  #hasAwaitedFailure = false;
   /** True if this read has found an unreadable value, and has reported it. */
   #wasUnreadable = false;
 
@@ -87,7 +91,11 @@ export class Miss {
       return steps.results.resolve(load, 'hit', unstored);
     }
     const stale = this.#readStale(answer);
-    if (answer.status === 'failed') return this.#onSharedError(answer, stale);
+    if (stale !== undefined && this.#mayAvoidFailingLoad(answer)) {
+      if (answer.token !== undefined) void this.#cache.leases.accept(key, answer)?.release();
+      return steps.results.serveStale(load, stale);
+    }
+    if (answer.status === 'failed') return this.#onPublishedFailure(answer);
 
     const isWithinStaleIfError = answer.isThere && servesIfError(answer.ms, this.#grace);
     const isFallback = stale !== undefined && isWithinStaleIfError;
@@ -146,23 +154,26 @@ export class Miss {
     return new Miss(steps, this.#cache, load).reloadUnreadable(hit);
   }
 
-  /** Ends the load with the error of another process's load, unless the stale value is within a grace period. */
-  #onSharedError(answer: FailedAnswer, stale: Stored | undefined): void {
-    const { fills, local, reporter } = this.#cache;
-    const { results } = this.#steps;
+  /** Returns true if a load of the key has just failed, and the stale value in the answer is within a grace period. */
+  #mayAvoidFailingLoad({ status, ms }: Answer): boolean {
+    const { local, time } = this.#cache;
+    const { key, request } = this.#load;
+    const hasFailed =
+      status === 'failed' ||
+      this.#hasAwaitedFailure ||
+      (request.options.errorTtlMs > 0 && local.failures.has(key, time.now()));
+    return hasFailed && (servesIfError(ms, this.#grace) || local.mayServeStale(key, ms, this.#grace));
+  }
+
+  #onPublishedFailure(answer: FailedAnswer): Promise<void> | void {
+    const { local, reporter } = this.#cache;
     const load = this.#load;
-    const isWithinGrace =
-      servesIfError(answer.ms, this.#grace) || local.mayServeStale(load.key, answer.ms, this.#grace);
-    if (stale !== undefined && isWithinGrace) {
-      results.serveStale(load, stale);
-      return;
-    }
+    if (!load.request.options.sharesErrors) return this.#steps.bypass(load, 'bypassed');
     reporter.counts.sharedErrors++;
     // A primary that may have been replaced does not know whether the error has been invalidated.
-    if (answer.staleMs !== undefined) load.lineage = STALE;
-    // Earlier libraries share every error without its tags, so an empty list counts as unknown.
-    else if (answer.tags?.length) load.lineage = { tags: answer.tags, isStale: false };
-    results.reject(load, 'hit', fills.sharedErrorOf(load, answer));
+    load.lineage = answer.staleMs === undefined ? { tags: answer.tags, isStale: false } : STALE;
+    const error = local.failures.loadFailed(load.key, reporter.keyOf(load.key), answer.error);
+    this.#steps.results.reject(load, 'hit', error);
   }
 
   /** Returns the stale value in the answer, if there is one that can be read. An unreadable value is reported once. */
@@ -190,7 +201,7 @@ export class Miss {
 
   /** Waits until the other process's load has finished, or until it is time to ask again. */
   async #waitAndAskAgain(previous: Answer, sleepMs: number): Promise<void> {
-    const { batchTimers, cycles, dispatcher, local, reporter, time, waiters } = this.#cache;
+    const { batchTimers, cycles, dispatcher, reporter, time, waiters } = this.#cache;
     const load = this.#load;
     reporter.counts.waits++;
     this.#hasWaited = load.isLoading = true;
@@ -206,12 +217,20 @@ export class Miss {
       const answer = await this.#ask();
       // Redis also wakes a reader whenever the load lease is renewed, because that rewrites the key.
       const hasLoadEnded = reason === 'woken' && !awaitsSameLoad(previous, answer);
-      if (hasLoadEnded && answer.status !== 'hit' && answer.status !== 'failed') {
-        this.#awaitedLoads = (this.#awaitedLoads ?? 0) + 1;
-        local.contended.recordAwaited(load.key, this.#awaitedLoads, time.now());
-      }
+      if (hasLoadEnded && answer.status !== 'hit' && answer.status !== 'failed')
+        await this.#countAwaitedLoad(answer);
       return answer;
     });
+  }
+
+  /** Records that the awaited load has stored nothing. The reason matters only if this read has to wait again. */
+  async #countAwaitedLoad({ token }: Answer): Promise<void> {
+    const { dispatcher, local, time } = this.#cache;
+    const { key } = this.#load;
+    this.#hasAwaitedFailure = token === undefined && (await hasFailureMark(dispatcher, key));
+    this.#awaitedLoads = this.#hasAwaitedFailure ? 0 : (this.#awaitedLoads ?? 0) + 1;
+    if (this.#hasAwaitedFailure) local.contended.reset(key);
+    else local.contended.recordAwaited(key, this.#awaitedLoads, time.now());
   }
 
   #ask(mode = modeOf(this.#load)): Promise<Answer> {

@@ -238,13 +238,13 @@ testRule(
       ],
       [
         'a cached error without tags',
-        BRIEF,
+        LASTING,
         (cache) => cache.getOrLoad('failed', () => 1).catch(() => 'fallback'),
       ],
     ];
     for (const [name, expected, load] of cases) {
       const world = new CacheWorld();
-      const [cache, other] = [world.cache(), world.cache({ prefix: 'other:' })];
+      const [cache, other] = [world.cache({ errorTtl: '1s' }), world.cache({ prefix: 'other:' })];
       cache.on('cacheError', () => {});
       await assert.rejects(
         read(

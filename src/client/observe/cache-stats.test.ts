@@ -30,7 +30,7 @@ test('get counts hits, stale hits and misses', async () => {
 
 test('sharedErrors counts the reads that receive a loader error from another process', async () => {
   const world = new CacheWorld();
-  const [one, other] = [world.cache(), world.cache()];
+  const [one, other] = [world.cache({ errorTtl: '1s' }), world.cache({ errorTtl: '1s' })];
   const fails = (): never => {
     throw new Error('no database');
   };

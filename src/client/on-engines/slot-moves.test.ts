@@ -391,7 +391,7 @@ test('a value that is built from a cached error is not stored if that comes from
       doubtful: array('failed', 'No such row.', 700),
     };
     p.answer = (words) => errors[words[1]] ?? grantLoads(words);
-    await withCache(stage, {}, async (cache) => {
+    await withCache(stage, { errorTtl: '1s' }, async (cache) => {
       for (const key of Object.keys(errors)) {
         const render = (): Promise<unknown> => cache.getOrLoad(key, () => 1).catch(({ code }) => code);
         assert.equal(await cache.getOrLoad(`page:${key}`, render), 'LOAD_FAILED');

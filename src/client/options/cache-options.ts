@@ -6,6 +6,7 @@
 import { BYTE_SIZE_FORMS, type ByteSize, byteCount, type Duration } from '../../base/index.js';
 import { type CacheConnection, checkObject, RESERVED, type Serializer, shown } from '../../engines/index.js';
 import type { BatchWindow } from '../batch/batch-windows.js';
+import { missingSeparatorIn } from '../keys/key-names.js';
 import { groupDefaults, type LoaderGroupOptions } from '../limit/loader-group.js';
 import { MIN_NEAR_BYTES } from '../near/near-cache.pure.js';
 import type { NearOptions } from '../near/near-values.js';
@@ -57,8 +58,8 @@ export interface NearCacheOptions {
  */
 export interface CacheBehavior extends LoadOptions {
   /**
-   * A string that is prepended to every key on the server, so that several programs can share a server. It must not
-   * contain `'\0tag'`. Default: `''`.
+   * A string that is prepended to every key on the server, so that several programs can share a server. It must end with
+   * a separator such as `:`, and not with a letter or a digit. It must not contain `'\0tag'`. Default: `''`.
    */
   readonly prefix?: string;
   /**
@@ -199,15 +200,8 @@ export function resolveBehavior(
   const ms = (name: string, given: Duration | undefined, fallback: number, min: number, max: number) =>
     given === undefined ? fallback : checkDuration(name, given, min, max, problems);
   const { prefix = '', serializer = structuredSerializer } = options;
-  // An object is not printed, because it may contain a password.
-  if (typeof prefix === 'object' && prefix !== null)
-    problems.push('prefix must be a string, but is an object.');
-  else if (typeof prefix !== 'string' || !prefix.isWellFormed())
-    problems.push(`prefix must be a string without lone surrogates, but is ${shown(prefix)}.`);
-  else if (prefix.includes(RESERVED))
-    problems.push(
-      `prefix must not contain ${shown(RESERVED)}, which is reserved for tags, but is ${shown(prefix)}.`,
-    );
+  const prefixProblem = problemOfPrefix(prefix);
+  if (prefixProblem !== undefined) problems.push(prefixProblem);
   checkSerializer(serializer, problems);
   const groups = resolveGroups(options.groups ?? {}, problems);
   const load = checkLoadOptions(options, loadDefaults, problems);
@@ -272,6 +266,16 @@ function resolveNear(
   // Byte arrays cannot be frozen, so each reader needs a clone if the serializer uses a binary format.
   const copy = near.copy !== false || serializer?.reads === 'bytes';
   return { maxBytes, ttlMs: ttlMs ?? nearTtlMs, leasedTtlMs: ttlMs ?? LEASED_NEAR_TTL_MS, copy, keys: 'all' };
+}
+
+function problemOfPrefix(prefix: unknown): string | undefined {
+  // An object is not printed, because it may contain a password.
+  if (typeof prefix === 'object' && prefix !== null) return 'prefix must be a string, but is an object.';
+  if (typeof prefix !== 'string' || !prefix.isWellFormed())
+    return `prefix must be a string without lone surrogates, but is ${shown(prefix)}.`;
+  if (prefix.includes(RESERVED))
+    return `prefix must not contain ${shown(RESERVED)}, which is reserved for tags, but is ${shown(prefix)}.`;
+  return missingSeparatorIn(prefix);
 }
 
 function checkSerializer(serializer: Serializer | null, problems: string[]): void {

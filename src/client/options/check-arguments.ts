@@ -1,8 +1,8 @@
 /** Checks the arguments of the methods of `Cache`. Each check throws a `ClientError` with the code ARGUMENT. */
 
-import { ClientError, isThenable, shown, warnOnce } from '../../engines/index.js';
+import { ClientError, isThenable, shown } from '../../engines/index.js';
 import { asMap, type ByKey } from '../batch/by-key.js';
-import { batchKeyOf, type Key } from '../keys/key-names.js';
+import { batchKeyOf, type Key, missingSeparatorIn } from '../keys/key-names.js';
 
 function throwInvalid(message: string): never {
   throw new ClientError('ARGUMENT', message);
@@ -46,16 +46,17 @@ export function checkWrapped(load: unknown, options: { readonly key?: unknown } 
 }
 
 /**
- * Warns if the caller seems to pass a TTL. Redis's EXPIRE command takes a TTL, but `cache.expire` does not. `rest`
- * holds the arguments after the key. There is no warning if `rest` has two elements, because `keys.map(...)` passes an
+ * Rejects a call that passes a TTL. Redis's EXPIRE command takes a TTL, but `cache.expire` does not. `rest`
+ * holds the arguments after the key. The call is accepted if `rest` has two elements, because `keys.map(...)` passes an
  * index and an array.
  */
-export function warnIfTtlPassed(method: string, rest: readonly unknown[]): void {
+export function checkHasNoTtl(method: string, rest: readonly unknown[]): void {
   const [given] = rest;
   const isDuration = typeof given === 'number' || typeof given === 'string';
   if (rest.length !== 1 || !(isDuration || Object(given).ttl !== undefined)) return;
-  const message = `${method} marks values as stale immediately, and ignores the lifetime ${shown(given)}. To give a value a lifetime, pass ttl to set or getOrLoad.`;
-  warnOnce({ code: 'EXPIRE_WITH_TTL', message });
+  throwInvalid(
+    `${method} marks values as stale immediately, and takes no lifetime, but received ${shown(given)}. To give a value a lifetime, pass ttl to set or getOrLoad.`,
+  );
 }
 
 export function checkIncrement(by: number): void {
@@ -70,5 +71,18 @@ export function checkPrefix(prefix: string, forAll: string): string {
   if (typeof prefix === 'string' && prefix !== '' && prefix.isWellFormed()) return prefix;
   return throwInvalid(
     `The prefix must be a non-empty string without lone surrogates, but is ${shown(prefix)}. For all keys, ${forAll}.`,
+  );
+}
+
+export function checkPartPrefix(prefix: string): string {
+  const problem = missingSeparatorIn(checkPrefix(prefix, 'use the cache itself'));
+  return problem === undefined ? prefix : throwInvalid(problem);
+}
+
+/** Rejects a `clear` that would delete the whole database of a server. */
+export function checkClear(prefix: string, reachesServer: boolean): string {
+  if (prefix !== '' || !reachesServer) return prefix;
+  return throwInvalid(
+    "clear() needs a prefix, because it would otherwise delete the keys of all other programs in the server's database. Pass a prefix such as 'shop:' to createCache, or use deleteByPrefix or the clear() of a part.",
   );
 }

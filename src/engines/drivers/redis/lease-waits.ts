@@ -101,7 +101,7 @@ export class PushedWaits implements LeaseWaits {
 const POLL_BACKOFF = { firstMs: 25, maxMs: 250, jitter: 'equal' } as const;
 /** The rate of polls that the client aims for when it waits for many keys. */
 const POLLS_PER_MS = 2;
-/** This is half of the default `errorTtl`. A reader that misses the error of a failed load would run that load again. */
+/** A failed load leaves a mark for a second, which the readers that have waited for it must not miss. */
 const MAX_PAUSE_MS = 500;
 
 interface Polled {
