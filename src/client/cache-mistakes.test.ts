@@ -52,14 +52,18 @@ test('expire refuses a lifetime, and leaves the value fresh', async () => {
   assert.deepEqual(await Promise.all(['k'].map(cache.expire.bind(cache))), [true]);
 });
 
-test('a batch loader that returns none of the keys of its call, but others, is refused', async () => {
+test('a batch loader that returns its keys in another spelling is refused', async () => {
   const cache = new CacheWorld().cache();
-  await assert.rejects(
-    cache.getOrLoadMany([1], () => ({ 'user:1': 'Ada' })),
-    /returned only other keys/,
-  );
-  for (const _ of ['miss', 'hit'])
-    assert.deepEqual(await cache.getOrLoadMany([1, 2], () => ({ 1: 'Ada' })), ['Ada', undefined]);
+  for (const [asked, returned] of [
+    ['1', 'user:1'],
+    ['shop:user:1', 'user:1'],
+    ['Ada', 'ada'],
+  ])
+    await assert.rejects(
+      cache.getOrLoadMany([asked], () => ({ [returned]: 1 })),
+      /returned only other keys/,
+    );
+  assert.deepEqual(await cache.getOrLoadMany(['1'], () => ({ 11: 'Ada' })), [undefined]);
 });
 
 test('wrap validates its arguments immediately', () => {

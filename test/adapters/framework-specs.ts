@@ -78,9 +78,9 @@ export async function checkKeyvWarnings(t: TestContext, workspace: string): Prom
   const project = projectFor(t, { 'warnings.mjs': 'keyv-warnings.mjs' }, workspace);
   const expected = {
     correct: '',
-    twoNamespaces: 'NUTHATCH_KEYV_STORE_SHARED',
-    defaultFirst: 'NUTHATCH_KEYV_STORE_SHARED',
-    defaultLast: 'NUTHATCH_KEYV_STORE_SHARED',
+    twoNamespaces: 'refused',
+    defaultFirst: 'refused',
+    defaultLast: 'refused',
     otherSerializer: 'NUTHATCH_KEYV_UNREADABLE',
   };
   for (const name of ['keyv4', 'keyv', 'keyv6']) {

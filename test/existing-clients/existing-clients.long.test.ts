@@ -104,7 +104,9 @@ describe('caches over a client that is there already', skipFor(skip), () => {
         assert.equal(await cache.get('a'), undefined);
         assert.equal(await part.clear(), 1);
         assert.deepEqual(await keys(), [...others, `${prefix}grüße`].sort());
-        assert.equal(await cache.clear(), 1);
+        // The application's other keys have the prefix of its client too.
+        await assert.rejects(cache.clear(), { code: 'ARGUMENT' });
+        assert.equal(await cache.deleteByPrefix('gr'), 1);
         assert.deepEqual(await keys(), others);
       } finally {
         for (const each of caches) each.close();

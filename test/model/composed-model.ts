@@ -256,7 +256,7 @@ class ComposedWorld {
       expireByTag: () => opened.expireByTag(`row:${changed}`),
       deleteMany: () => opened.deleteMany(keys),
       deleteByPrefix: () => opened.deleteByPrefix('v'),
-      clear: () => opened.clear(),
+      clear: () => (opened.prefix === '' ? opened.deleteByPrefix('v') : opened.clear()),
     }[kind]();
     this.#invalidated[changed] = Math.max(this.#invalidated[changed], version);
     if (kind !== 'expireByTag') this.#deleted[changed] = Math.max(this.#deleted[changed], version);

@@ -345,7 +345,9 @@ async function clearAsAnotherProgram({ engine, setup }: World): Promise<void> {
     invalidationDeadline: '30s',
   });
   other.on('cacheError', () => {});
-  await other.clear().finally(() => other.close());
+  await (setup.prefix === '' ? other.deleteByPrefix('nuthatch:') : other.clear()).finally(() =>
+    other.close(),
+  );
 }
 
 /** A cache that may not delete tags cannot store its witness (see queries/clear-watch.ts), so it may have no such hits. */

@@ -39,7 +39,7 @@ test('a key is loaded again after its early refresh has failed, because that err
   t.onTestFinished(() => engine.stop());
   const [setup] = fc.sample(
     setups.filter(({ hasRegion, caches: [first] }) => {
-      return !hasRegion && first.sharesErrors && !first.staleWhileRevalidate && !first.staleIfError;
+      return !hasRegion && first.errorTtl === '1m' && !first.staleWhileRevalidate && !first.staleIfError;
     }),
     { seed: 1, numRuns: 1 },
   );

@@ -24,6 +24,11 @@ export const CACHES = [0, 1, 2];
 export const TAGS = ['x', 'y', shortLivedTag('x')];
 /** The prefixes of the cache, its part, and the part of that part. */
 export const PARTS = ['', 'p:', 'p:q:'];
+/** Returns a key that a part can have, and the prefix of that part. The reserved word of tags is split between the two. */
+export function inPart(drawn: string): { readonly key: string; readonly part: string } {
+  if (drawn.startsWith('\0')) return { key: drawn, part: '\0' };
+  return { key: drawn.startsWith('p:') ? drawn : `p:${drawn}`, part: 'p:' };
+}
 export const SHORT_TTL_MS = 25;
 
 export const serializers = {
@@ -68,7 +73,7 @@ const cacheSetup = fc.record({
   tags: fc.tuple(defaultTags, defaultTags, defaultTags),
   staleWhileRevalidate: rarely,
   staleIfError: rarely,
-  sharesErrors: fc.boolean(),
+  errorTtl: fc.constantFrom(undefined, 0, '1m' as const, '1m' as const),
   allowPending: rarely,
   hasSmallLimits: rarely,
   /** Whether the parts have a name, and a schema that accepts all values of the test. */

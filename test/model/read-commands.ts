@@ -81,7 +81,9 @@ export const readCommands = {
           names,
           async (missing, context) => {
             const values = missing.map((key) =>
-              loads.run(call, context.for(key)).then(undefined, (error) => error),
+              loads
+                .run(call, context.for(key))
+                .then(undefined, (error) => Object.assign(error, { isOfBatch: true })),
             );
             return new Map<string | number, unknown>(
               (await Promise.all(values)).map((value, i) => [missing[i], value]),
@@ -266,7 +268,9 @@ interface Drawn {
 }
 
 /** The message of an error contains the id of its load. */
-class LoaderError extends Error {}
+class LoaderError extends Error {
+  isOfBatch = false;
+}
 
 const TOO_MANY_TAGS = Array.from({ length: 501 }, (_, i) => `row:${i}`);
 /** They come before the tags that the test invalidates. */
@@ -369,10 +373,13 @@ class Loads {
   #recordEnd(query: Query, load: model.Load): void {
     const [world, { outcome }, { call, key }] = [this.#world, this.#loading, query];
     const isShared =
-      (outcome === 'error' || outcome === '429') && this.view.setup.sharesErrors && !this.#isForced;
+      (outcome === 'error' || outcome === '429') && this.view.setup.errorTtl === '1m' && !this.#isForced;
     if (isShared) world.failedKeys.add(key);
     if (this.#isForced && load.value !== 'error') world.forcedLoads.push(query);
     const abandons = model.abandonsLoad(load);
+    const isAnswer = outcome === '404' || outcome === 'unshared';
+    // Like a result that is not stored, an answer deletes the previous entry.
+    const isFailure = load.value === 'error' && !isAnswer;
     const fails = isShared ? model.sharesError(load) : abandons;
     const deletes = model.either(abandons, model.invalidates('delete'));
     const operation: Operation = {
@@ -382,8 +389,8 @@ class Loads {
       isFollowUp: true,
       text: `load ${load.id} ends`,
       step: (state) => {
-        const steps = [load.value === 'error' ? fails : model.endsLoad(load)];
-        if (load.value === 'error' && this.#isForced && state.entry?.isForced) {
+        const steps = [isFailure ? fails : model.endsLoad(load)];
+        if (isFailure && this.#isForced && state.entry?.isForced) {
           // Two forced calls that overlap may undo nothing.
           if (!world.isContended(call, key) && !state.entry.isShortLived) steps.pop();
           steps.push(model.restores);
@@ -391,7 +398,7 @@ class Loads {
         if (whyRefused(world, query) !== undefined || this.#storing.kind === 'oversized')
           steps.push(abandons);
         if (world.wasFull && state.entry?.isStale) steps.push(deletes);
-        if (load.value !== 'error' && load.entry === undefined) {
+        if (!isFailure && load.entry === undefined) {
           // The stale entry is deleted only if there was one.
           if (state.entry === undefined) steps.push(abandons);
           // A change of a tag does not end the load lease, so it does not spare the stale entry.
@@ -453,9 +460,15 @@ class Loads {
         this.#world.failedKeys.has(key),
         `no loader has failed with an error to share: ${error.message}`,
       );
-      assert.equal(error.status, error.message.includes('429 #') ? 429 : undefined);
+      assert.equal(this.view.setup.errorTtl, '1m', 'only a call with errorTtl rejects with LOAD_FAILED');
+      // Only the process of the failed load knows its text.
+      if (error.cause === undefined) assert.doesNotMatch(error.message, /#\d/);
+      else assert.equal(error.status, error.message.includes('429 #') ? 429 : undefined);
     } else if (this.#fills.some(({ load }) => load.id === id)) return;
-    const step = model.reads(({ loads }) => loads.some((load) => load.id === id));
+    else assert.ok(!(error as LoaderError).isOfBatch, 'a call has received the error of another batch');
+    const step = model.reads(({ loads }) =>
+      loads.some((load) => (Number.isNaN(id) ? load.value === 'error' : load.id === id)),
+    );
     this.#world.record(key, { ...call, isRead: true, text: `getOrLoad rejected: ${error.message}`, step });
   }
 }

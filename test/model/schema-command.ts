@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { z } from 'zod';
 import { command } from './command-base.js';
-import { loading, rarely } from './options.js';
+import { inPart, loading, rarely } from './options.js';
 import { get, getOrLoad, has, peek } from './read-commands.js';
 import { readWithTicket, ticketShape } from './ticket-commands.js';
 
@@ -14,11 +14,11 @@ export const readWithSchema = command(
   { ...ticketShape, method, loading, forceFresh: rarely },
   (world, drawn) => {
     const parent = world.view(drawn.cache, 0);
-    const [part] = drawn.key;
+    const { key, part } = inPart(drawn.key);
     const view = { ...parent, cache: parent.cache.part(part, { schema }), part, rejectsIntegers: true };
-    const objects = { ...drawn, storing: { ...drawn.storing, kind: 'object' as const } };
+    const objects = { ...drawn, key, storing: { ...drawn.storing, kind: 'object' as const } };
     if (drawn.method === 'getOrLoad') return getOrLoad(world, view, objects);
     if (drawn.method === 'getOrTicket') return readWithTicket(world, view, objects);
-    return { get, has, peek }[drawn.method](world, view, drawn.key);
+    return { get, has, peek }[drawn.method](world, view, key);
   },
 );

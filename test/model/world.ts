@@ -152,7 +152,7 @@ export class World {
       ttl: HOUR,
       staleWhileRevalidate: own.staleWhileRevalidate ? HOUR : 0,
       staleIfError: own.staleIfError ? HOUR : 0,
-      errorTtl: own.sharesErrors ? '1m' : 0,
+      ...(own.errorTtl !== undefined && { errorTtl: own.errorTtl }),
       unsharedErrors: (error: unknown) => (error as Error).message.startsWith('unshared'),
       allowPending: own.allowPending,
       deadline: '10s',
@@ -431,6 +431,7 @@ function isExpected({ operation, error }: CacheEvents['cacheError']): boolean {
   if (!(error instanceof ClientError)) return false;
   if (isDenial(error)) return operation !== 'read' && operation !== 'fill';
   if (error instanceof ReplyFailure && error.replyCode === 'WRONGTYPE') return operation === 'read';
+  if (error.code === 'ARGUMENT') return operation === 'clear';
   if (error.code === 'OPTIONS') return operation === 'fill' && error.message.includes('tags');
   if (error.code === 'VALUE') return operation === 'read' && error.message.includes('the schema rejects it');
   // A node that refuses writes has no room for a value of any size.

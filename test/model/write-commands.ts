@@ -5,7 +5,18 @@ import fc from 'fast-check';
 import { ClientError, type LoadContext } from '#layers/client';
 import { assertExcused, type Caller, command, errorOf, keyIn, optionsOf } from './command-base.js';
 import * as model from './key-model.js';
-import { KEYS, key, keys, rarely, SHORT_TTL_MS, type Storing, storing, TAGS, tags } from './options.js';
+import {
+  inPart,
+  KEYS,
+  key,
+  keys,
+  rarely,
+  SHORT_TTL_MS,
+  type Storing,
+  storing,
+  TAGS,
+  tags,
+} from './options.js';
 import { type Call, isDenial, isNotAnInteger, type View, type World } from './world.js';
 
 type Kind = 'delete' | 'expire';
@@ -157,9 +168,10 @@ export const writeCommands = {
     },
   ),
 
-  part: command('part', { key, tags, storing }, async (world, { cache, key, tags, storing }) => {
+  part: command('part', { key, tags, storing }, async (world, { cache, key: drawn, tags, storing }) => {
     const parent = world.view(cache, 0);
-    const [first] = key;
+    const { key, part: first } = inPart(drawn);
+    assert.throws(() => parent.cache.part('p'), { code: 'ARGUMENT' });
     const part = parent.cache.part(first, { tags, ...optionsOf({ ...storing, tags }) });
     const view = { ...parent, cache: part, part: first, tags: [...parent.tags, ...tags] };
     const { value, real } = world.newValue(storing);
@@ -276,6 +288,12 @@ async function assertDenied(world: World, view: View, kind: Kind, tag: string): 
 
 async function clear(world: World, { cache, depth, isAwaited }: Caller, prefix: string): Promise<void> {
   const view = world.view(cache, depth);
+  const { prefix: ofCache, hasRegion } = world.setup;
+  const isInMemory = world.engine.storage(cache, false, ofCache).options.memory !== undefined && !hasRegion;
+  if (ofCache + view.part + prefix === '' && !isInMemory) {
+    const { error } = await world.call(view, [], () => view.cache.clear());
+    return assert.match(String(error), /needs a prefix/);
+  }
   const covered = KEYS.filter((key) => key.startsWith(view.part + prefix));
   const counted = isAwaited ? await countStored(world, cache, covered) : undefined;
   const run = () => (prefix === '' ? view.cache.clear() : view.cache.deleteByPrefix(prefix));

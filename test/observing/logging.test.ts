@@ -151,7 +151,7 @@ test('process warnings also go to each logger once, until its caches are closed'
   await caches[0].getMany(['k'], { forceFresh: true } as never);
   await Promise.all(caches.map((cache) => cache.close()));
   await new Promise(setImmediate);
-  await createCache({ memory }).expire('k', 60);
+  await createCache({ memory }).delete('k', { ttl: 60 } as never);
   await new Promise(setImmediate);
   const lines = warn.mock.calls.map(([line]) => line);
   assert.equal(lines.length, 2, lines.join('\n'));

@@ -30,14 +30,13 @@ const mistakes: Record<string, (cache: Cache) => unknown> = {
     cache.getOrLoad('k', (context) => (context.tags = Array.from({ length: 501 }, (_, i) => `${i}`))),
   'a value that is too large': (cache) => cache.set('k', 'x'.repeat(2 ** 21)),
   'a rejection that nothing awaits': (cache) => void cache.delete(Number.NaN as never),
-  'a lifetime for expire': (cache) => cache.expire('k', 3_600),
   'an option that reads ignore': async (cache) => {
     const options = { forceFresh: true } as never;
     await Promise.all([cache.get('k', options), cache.getMany(['k'], options), cache.has('k', options)]);
   },
   'an option that invalidations ignore': (cache) => cache.delete('k', { tags: ['users'] } as never),
   'a ttl in seconds': (cache) => cache.set('k', 1, { ttl: 600 }),
-  'keys that were not asked for': (cache) => cache.getOrLoadMany(['user:1'], () => ({ 1: 'Ada' })),
+  'keys that were not asked for': (cache) => cache.getOrLoadMany(['user:1'], () => ({ ada: 'Ada' })),
   'a slow query with the default wait': (cache) => querySlowly(cache),
   'an unknown event': (cache) => cache.on('error' as never, () => {}),
 };

@@ -11,11 +11,10 @@ const expected: Record<string, RegExp> = {
   'too many tags': /^NUTHATCH_CACHE_ERROR .*add up to 501/,
   'a value that is too large': /^NUTHATCH_CACHE_ERROR .*does not fit/,
   'a rejection that nothing awaits': /^NUTHATCH_UNAWAITED_REJECTION .*key/,
-  'a lifetime for expire': /^NUTHATCH_EXPIRE_WITH_TTL .*3600/,
   'an option that reads ignore': /^NUTHATCH_IGNORED_OPTION get, getMany and has .*forceFresh.*getOrLoad/,
   'an option that invalidations ignore': /^NUTHATCH_IGNORED_OPTION Invalidations .*option tags/,
   'a ttl in seconds': /^NUTHATCH_TTL_IN_SECONDS .*'600s'/,
-  'keys that were not asked for': /^NUTHATCH_UNASKED_KEYS .*"user:1".*"1"/,
+  'keys that were not asked for': /^NUTHATCH_UNASKED_KEYS .*"user:1".*"ada"/,
   'a slow query with the default wait': /^NUTHATCH_SLOW_TICKET Several callers have queried 'slow'/,
   'an unknown event': /^NUTHATCH_UNKNOWN_EVENT .*Did you mean 'cacheError'/,
 };

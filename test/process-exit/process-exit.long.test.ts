@@ -86,10 +86,10 @@ test('invalidations are also sent to the other regions', async (t) => {
 test('the process warns if it exits before an invalidation is acknowledged, and only then', async (t) => {
   const { options, stop } = await serve(nodeEngine());
   t.onTestFinished(stop);
-  for (const call of ['clear()', "deleteByPrefix('a')", "delete('a')"])
+  for (const call of ["part('a:').clear()", "deleteByPrefix('a')", "delete('a')"])
     assert.match(await startScript(options, `cache.${call}; process.exit();`).finish(), WARNING, call);
   const awaited =
-    "await cache.clear(); await cache.delete('a'); await cache.deleteByTag('a'); process.exit();";
+    "await cache.part('a:').clear(); await cache.delete('a'); await cache.deleteByTag('a'); process.exit();";
   assert.equal(await startScript(options, awaited).finish(), '');
   assert.equal(
     await startScript({ memory: { maxBytes: '8mb' } }, "cache.delete('a'); process.exit();").finish(),
@@ -134,8 +134,10 @@ async function assertSent(
   await using cache = createCache({ ...reader, deadline: '10s', ttl: '1h', near: false });
   const keysOf = (count: number): number[] => [...Array(count).keys()];
   for (const { prefix, keys } of calls)
-    await cache.part(prefix).setMany(new Map(keysOf(keys).map((key) => [key, 'old'])), { tags: [prefix] });
-  const lines = calls.map(({ prefix, call }) => `{ const part = cache.part('${prefix}'); ${call}; }`);
+    await cache
+      .part(`${prefix}:`)
+      .setMany(new Map(keysOf(keys).map((key) => [key, 'old'])), { tags: [prefix] });
+  const lines = calls.map(({ prefix, call }) => `{ const part = cache.part('${prefix}:'); ${call}; }`);
   // A server closes a connection whose replies it cannot deliver, even if it has not read all commands. To give it time for
   // many commands, the process blocks at the end of its `exit` event until its input is closed.
   const linger =
@@ -144,7 +146,7 @@ async function assertSent(
   await using _ = { [Symbol.asyncDispose]: async () => void (await script.finish()) };
   for (const { prefix, keys, call } of calls) {
     const isGone = async (): Promise<boolean> =>
-      (await cache.part(prefix).getMany(keysOf(keys))).every((value) => value === undefined);
+      (await cache.part(`${prefix}:`).getMany(keysOf(keys))).every((value) => value === undefined);
     await eventually(isGone, `${call} has arrived after ${end}`);
   }
 }

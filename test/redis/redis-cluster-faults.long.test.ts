@@ -89,7 +89,7 @@ describe('an application on a Redis Cluster', skipFor(missingRedis()), () => {
         await read(KEYS[0]);
         return loaded.length === before;
       }, 'the key is cached again');
-      assert.equal(await cache.clear(), KEYS.length);
+      assert.equal(await cache.deleteByPrefix('key'), KEYS.length);
     } finally {
       await cache.close();
       await cluster.stop();

@@ -97,11 +97,11 @@ test('a batch does not wait for an earlier batch with different keys', async () 
 test('deleteByTag, clear, settled and close wait for an earlier batch', async () => {
   for (const method of ['deleteByTag', 'clear', 'settled', 'close'] as const) {
     const world = new CacheWorld();
-    const cache = world.cache({ tags: ['t'] });
+    const cache = world.cache({ prefix: 'app:', tags: ['t'] });
     void cache.setMany(entries(1));
     await cache[method]('t');
     assert.equal(
-      await world.cache().get(LAST),
+      await world.cache({ prefix: 'app:' }).get(LAST),
       method === 'settled' || method === 'close' ? 1 : undefined,
       method,
     );

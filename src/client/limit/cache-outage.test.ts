@@ -115,7 +115,7 @@ test('if a node refuses the client, an invalidation rejects immediately and is r
   const cache = world.cache();
   const cause = new ClientError('AUTHENTICATION', 'wrong password');
   world.failure = new ClientError('NOT_CONNECTED', 'no connection: wrong password', { cause });
-  const [deletion, clearing] = [watch(cache.delete('a')), watch(cache.clear())];
+  const [deletion, clearing] = [watch(cache.delete('a')), watch(cache.deleteByPrefix('a'))];
   await settle();
   assert.ok(deletion.error instanceof InvalidationPending);
   assert.match(

@@ -177,7 +177,7 @@ test('an unstored value is discarded when this process changes or invalidates it
   const changes: readonly ((cache: Cache) => Promise<unknown>)[] = [
     (cache) => cache.delete('k'),
     (cache) => cache.expire('k'),
-    (cache) => cache.clear(),
+    (cache) => cache.deleteByPrefix('k'),
     (cache) => cache.set('k', 0),
     (cache) => cache.writeThrough('k', () => 0),
   ];

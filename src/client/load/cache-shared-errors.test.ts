@@ -253,7 +253,9 @@ test("callers that have joined somebody else's batch run their own loaders if it
           return new Map(keys.map((key) => [key, key]));
         });
         const results = await read(world, Promise.all([batch, cache.getOrLoad('3', () => 'own')]));
-        assert.deepEqual([results, asked], [[['1', '2'], 'own'], [['1', '2']]], name);
+        assert.deepEqual(results, [['1', '2'], 'own'], name);
+        // Each key has its own timer, so the keys of a batch that times out may be reloaded separately.
+        assert.deepEqual(name === 'a timeout' ? [asked.flat()] : asked, [['1', '2']], name);
         assert.equal((bad.error as ClientError).code, 'KEYS_FAILED');
       }
 });

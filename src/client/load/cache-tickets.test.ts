@@ -28,7 +28,7 @@ describe('getOrTicket', () => {
   const changes: Record<string, (cache: Cache) => Promise<unknown>> = {
     delete: (cache) => cache.delete('k'),
     expire: (cache) => cache.expire('k'),
-    clear: (cache) => cache.clear(),
+    deleteByPrefix: (cache) => cache.deleteByPrefix('k'),
     deleteByTag: (cache) => cache.deleteByTag('red'),
     expireByTag: (cache) => cache.expireByTag('red'),
   };

@@ -16,7 +16,7 @@
 
 import { types } from 'node:util';
 import type { Duration } from '../../base/index.js';
-import { ClientError, shown } from '../../engines/index.js';
+import { ClientError, shown, warnOnce } from '../../engines/index.js';
 import { asMap, type ByKey } from '../batch/by-key.js';
 import { batchKeyOf, type Key } from '../keys/key-names.js';
 import type { LoadPermit } from '../limit/load-permit.js';
@@ -83,7 +83,6 @@ type BatchLoader = (keys: readonly string[], context: LoadManyContext) => unknow
 const endOfTick = Promise.resolve();
 
 export class LoadBatch {
-  readonly #keys: readonly Key[];
   readonly #loader: BatchLoader;
   /** The number of reads that are still waiting for the server's reply, by the mode of the loads that may follow. */
   readonly #reads = { foreground: 0, background: 0 };
@@ -95,7 +94,6 @@ export class LoadBatch {
   constructor(loader: LoaderOfMany<unknown, unknown, Key>, keys: readonly Key[]) {
     const numbers = new Set(keys.filter((key) => typeof key === 'number').map(String));
     const asPassed = (key: string): Key => (numbers.has(key) ? Number(key) : key);
-    this.#keys = keys;
     this.#loader = numbers.size === 0 ? loader : (missing, context) => loader(missing.map(asPassed), context);
   }
 
@@ -134,7 +132,7 @@ export class LoadBatch {
     const calls = mode === 'foreground' ? this.#foreground : this.#background;
     let call = calls.at(-1);
     if (call === undefined || call.size === MAX_KEYS_PER_LOAD) {
-      call = new LoaderCall(this.#loader, this.#keys, key, group, priority);
+      call = new LoaderCall(this.#loader, key, group, priority);
       calls.push(call);
     }
     call.size++;
@@ -167,19 +165,11 @@ export class LoaderCall {
   readonly admitted: Promise<LoadPermit>;
   readonly priority: LoadPriority;
   readonly #loader: BatchLoader;
-  readonly #batchKeys: readonly Key[];
   readonly #contexts = new Map<string, LoadContext>();
   #result: Promise<ReadonlyMap<unknown, unknown>> | undefined;
   begin: () => void = () => {};
 
-  constructor(
-    loader: BatchLoader,
-    batchKeys: readonly Key[],
-    key: string,
-    group: LoaderGroup,
-    priority: LoadPriority,
-  ) {
-    this.#batchKeys = batchKeys;
+  constructor(loader: BatchLoader, key: string, group: LoaderGroup, priority: LoadPriority) {
     this.#loader = loader;
     this.priority = priority;
     this.admitted = new Promise((resolve) => {
@@ -207,9 +197,7 @@ export class LoaderCall {
     const context = new ManyContext(this.#contexts);
     try {
       const result = await this.#loader(keys, context);
-      return result === undefined && context.isNothingFound
-        ? new Map()
-        : checked(result, keys, this.#batchKeys);
+      return result === undefined && context.isNothingFound ? new Map() : checked(result, keys);
     } finally {
       context.applyPushedTags();
     }
@@ -269,21 +257,16 @@ class ManyContext implements LoadManyContext {
 }
 
 /**
- * Validates the result of a loader. It rejects an array of rows, a Map with objects as keys, and a Map that has only keys
- * which the call did not ask for. With such a result, every key would silently count as not found.
+ * Validates the result of a loader. It rejects an array of rows or a Map with objects as keys, because with such a
+ * result every key would silently count as not found.
  */
-function checked(
-  result: unknown,
-  keys: readonly string[],
-  batchKeys: readonly Key[],
-): ReadonlyMap<unknown, unknown> {
+function checked(result: unknown, keys: readonly string[]): ReadonlyMap<unknown, unknown> {
   const values = asMap(result);
   const [first = ''] = values?.keys() ?? [];
   if (values !== undefined && typeof first === 'string') {
-    const isReturned = (key: Key): boolean => values.has(batchKeyOf(key));
-    if (values.size === 0 || keys.some(isReturned) || batchKeys.some(isReturned)) return values;
-    const message = `The loader of getOrLoadMany was asked for keys such as ${shown(keys[0])}, but returned only other keys, such as ${shown(first)}. Return the values under the keys that the loader receives, and leave out all others.`;
-    throw new ClientError('ARGUMENT', message);
+    if (values.size > 0 && !keys.some((key) => values.has(key)))
+      checkOtherKeys(keys, [...values.keys()].map(String));
+    return values;
   }
   const returned = Array.isArray(result) ? 'an array' : shown(result);
   const what =
@@ -292,4 +275,22 @@ function checked(
       : `a Map whose keys are neither strings nor integers, such as ${shown(first)}`;
   const remedy = `Return a Map or an object that maps keys such as ${shown(keys[0])} to their values.`;
   throw new ClientError('ARGUMENT', `The loader of getOrLoadMany returned ${what}. ${remedy}`);
+}
+
+/**
+ * A loader that returns a whole table may rightly lack all of the keys. But if it has the same keys with another prefix or in
+ * another case, their values would be lost.
+ */
+function checkOtherKeys(asked: readonly string[], returned: readonly string[]): void {
+  const message = `The loader of getOrLoadMany was asked for keys such as ${shown(asked[0])}, but returned only other keys, such as ${shown(returned[0])}. Return the values under the keys that the loader receives.`;
+  if (hasVariantIn(asked, returned) || hasVariantIn(returned, asked))
+    throw new ClientError('ARGUMENT', message);
+  warnOnce({ code: 'UNASKED_KEYS', message });
+}
+
+function hasVariantIn(keys: readonly string[], others: readonly string[]): boolean {
+  const known = new Set(others.map((key) => key.toLowerCase()));
+  const endsWithKnown = (key: string): boolean =>
+    known.has(key) || [...key.matchAll(/:/g)].some(({ index }) => known.has(key.slice(index + 1)));
+  return keys.some((key) => endsWithKnown(key.toLowerCase()));
 }

@@ -64,7 +64,7 @@ testRule(
       get: (cache) => cache.get('settings'),
       getMany: async (cache) => (await cache.getMany(['settings']))[0],
       getOrTicket: async (cache) => (await cache.getOrTicket('settings')).value,
-      'a part': (cache) => cache.part('set').get('tings'),
+      'a part': (cache) => cache.part('part:').getOrLoad('outer', () => cache.get('settings')),
     };
     for (const [name, method] of Object.entries(methods)) {
       const world = new CacheWorld();
@@ -102,7 +102,7 @@ test('a value inherits the tags of a load that it starts or joins, and of an err
 test('a value inherits the tags of a key that its loader misses, whether or not that key is then stored', async () => {
   const tagged = { tags: ['tenant'] };
   const methods: Record<string, (cache: Cache) => Promise<unknown>> = {
-    'get of a tagged part': (cache) => cache.part('set', tagged).get('tings'),
+    'get of a tagged part': (cache) => cache.part('part:', tagged).get('settings'),
     'get and set': (cache) => cache.get('settings').then(() => cache.set('settings', 1, tagged)),
     'getMany and setMany': (cache) =>
       cache.getMany(['settings']).then(() => cache.setMany({ settings: 1 }, tagged)),

@@ -18,7 +18,7 @@ import {
   ServiceUnavailableException,
   UseInterceptors,
 } from '@nestjs/common';
-import { NestFactory } from '@nestjs/core';
+import { ModuleRef, NestFactory } from '@nestjs/core';
 import { ExpressAdapter } from '@nestjs/platform-express';
 import { Test } from '@nestjs/testing';
 import { Exclude } from 'class-transformer';
@@ -100,16 +100,69 @@ test('two applications in one process have separate caches', async (t) => {
   assert.equal(await second.get(Users).count(), 1);
 });
 
-test('@Cached works in subclasses and request-scoped providers', async (t) => {
-  @Injectable({ scope: Scope.REQUEST })
+test('@Cached gives a subclass its own keys', async (t) => {
+  @Injectable()
   class Admins extends Users {
     override loads = 100;
   }
   const app = await start(t, { providers: [Users, Admins] });
-  assert.equal((await app.get(Users).find(7)).load, 1);
-  assert.equal((await (await app.resolve(Admins)).find(7)).load, 101);
-  const admins = await app.resolve(Admins);
-  assert.deepEqual([(await admins.find(7)).load, admins.loads], [101, 100]);
+  assert.deepEqual([(await app.get(Users).find(7)).load, (await app.get(Admins).find(7)).load], [1, 101]);
+});
+
+test('an application does not start if a default key could stand for several instances', async (t) => {
+  @Injectable({ scope: Scope.REQUEST })
+  class Session {}
+  @Injectable()
+  class OfSession extends Users {
+    @Inject(Session) readonly session!: Session;
+  }
+  @Injectable()
+  class Consumer {
+    @Inject(Users) readonly users!: Users;
+  }
+  const refusal = { code: 'OPTIONS', message: /Users\.find cannot have a default key/ };
+  for (const providers of [
+    [{ provide: Users, useClass: Users, scope: Scope.REQUEST }],
+    [{ provide: Users, useClass: Users, scope: Scope.TRANSIENT }, Consumer],
+    [Session, OfSession],
+    [Users, { provide: 'archive', useClass: Users }],
+  ])
+    await assert.rejects(start(t, { providers }), refusal);
+  const app = await start(t, { providers: [Users, { provide: 'alias', useExisting: Users }] });
+  await assert.rejects(app.get(ModuleRef).create(Users), refusal);
+});
+
+test('without the module, @Cached refuses the second instance', async (t) => {
+  const cache = { provide: Cache, useFactory: () => createCache({ memory }) };
+  assert.equal((await (await start(t, { imports: [], providers: [cache, Users] })).get(Users).find(7)).id, 7);
+  const providers = [cache, Users, { provide: 'archive', useClass: Users }];
+  await assert.rejects(start(t, { imports: [], providers }), /cannot have a default key/);
+});
+
+test('the key of a request-scoped provider can use its instance', async (t) => {
+  let [sessions, loads] = [0, 0];
+  @Injectable({ scope: Scope.REQUEST })
+  class Orders {
+    readonly user = sessions++ % 2;
+    @Cached({
+      key(this: Orders) {
+        return `orders:${this.user}`;
+      },
+    })
+    async list() {
+      return [this.user, ++loads];
+    }
+  }
+  const app = await start(t, { providers: [Orders] });
+  const list = async () => (await app.resolve(Orders)).list();
+  assert.deepEqual(
+    [await list(), await list(), await list()],
+    [
+      [0, 1],
+      [1, 2],
+      [0, 1],
+    ],
+  );
 });
 
 test('routes work with @Cached in any order of decorators, and with CacheInterceptor', async (t) => {
@@ -298,16 +351,10 @@ test('the module accepts the ttl and refreshThreshold of CacheModule, also as st
   }
 });
 
-test('a ttl of 0 causes a warning, because it means no expiry in CacheModule', async (t) => {
-  const codes: unknown[] = [];
-  const listener = (warning: Error & { code?: string }) => codes.push(warning.code);
-  process.on('warning', listener);
-  t.after(() => process.off('warning', listener));
-  for (const ttl of [Number.POSITIVE_INFINITY, '0s', 0] as const) {
-    await start(t, { imports: [NuthatchModule.forRoot({ memory, ttl })] });
-    await new Promise(setImmediate);
-    assert.equal(codes.includes('NUTHATCH_ZERO_TTL'), ttl === 0);
-  }
+test('a ttl of 0 is refused, because it means no expiry in CacheModule', async (t) => {
+  const startWith = (ttl: number | '0s') => start(t, { imports: [NuthatchModule.forRoot({ memory, ttl })] });
+  for (const ttl of [Number.POSITIVE_INFINITY, '0s'] as const) await startWith(ttl);
+  await assert.rejects(startWith(0), /Set ttl to Infinity/);
 });
 
 test('an end-to-end test can replace the cache', async () => {
