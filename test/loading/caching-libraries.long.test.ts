@@ -146,7 +146,8 @@ for (const name of ['nuthatch', 'redis'] as const) {
         fleet.database.fail('no such table', 50);
         const outcomes = await fleet.loadInAll({ key: 'k', callers: 10 });
         assert.equal(fleet.database.queries, 1);
-        assert.equal(outcomes.filter((one) => one.message?.includes('no such table')).length, 40);
+        assert.equal(outcomes.filter((one) => one.message?.includes('no such table')).length, 10);
+        assert.equal(outcomes.filter((one) => one.code === 'LOAD_FAILED').length, 30);
       });
     });
 
