@@ -17,6 +17,7 @@ const MINUTE_MS = 60_000;
 
 interface StageOptions {
   readonly prefix?: string;
+  readonly isPrefixShared?: boolean;
   readonly databaseLagMs?: number;
   readonly waitMs?: number;
 }
@@ -35,7 +36,12 @@ class Stage {
   #listener: EngineListener | undefined;
   #engine: Engine | undefined;
 
-  constructor({ prefix = 'p:', databaseLagMs = 0, waitMs = 5_000 }: StageOptions = {}) {
+  constructor({
+    prefix = 'p:',
+    isPrefixShared = false,
+    databaseLagMs = 0,
+    waitMs = 5_000,
+  }: StageOptions = {}) {
     const { time } = this.world;
     const random = new Random(7);
     const memory = new CacheMemory({ maxBytes: 2 ** 24, time, random });
@@ -43,6 +49,7 @@ class Stage {
     this.events.on('invalidationsLost', (event) => this.lost.push(event));
     const regionOptions = {
       prefix,
+      isPrefixShared,
       events: this.events,
       time,
       random,
@@ -185,6 +192,16 @@ test('a cache without a prefix only clears prefixes that the application has ask
     0,
     'all values from before the outage have expired',
   );
+});
+
+test("the keyPrefix of a client is not cleared when the retry queue is full, because it covers the application's other keys", async () => {
+  const stage = new Stage({ isPrefixShared: true });
+  await stage.fill('p:session');
+  stage.cut();
+  for (const letter of 'ab') stage.region.invalidate(`p:${letter.repeat(LONG)}`, 'delete');
+  stage.heal();
+  await stage.pass(MINUTE_MS - 1);
+  assert.equal(await stage.has('p:session'), true);
 });
 
 test('close waits for invalidations in flight, and reports those that the region has not acknowledged', async () => {
