@@ -165,7 +165,7 @@ test("two versions that reject each other's values load about ten times a second
 
 test('a loader whose result fails the schema counts as failed, and runs once per errorTtl', async () => {
   const world = new CacheWorld();
-  const { cache } = cacheIn(world, { staleIfError: '1h' });
+  const { cache } = cacheIn(world, { staleIfError: '1h', errorTtl: '1s' });
   const users = cache.part('user:', { schema: NewUser });
   const loadOld = () => oldUser as never;
   const message =

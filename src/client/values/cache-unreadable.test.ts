@@ -29,7 +29,7 @@ function marked(reads: Serializer['reads']): Serializer {
   };
 }
 
-const fixed = { ttl: '10s', jitter: 0, earlyRefresh: false } as const;
+const fixed = { ttl: '10s', jitter: 0, earlyRefresh: false, errorTtl: '1s' } as const;
 const near = { maxBytes: '1mb', ttl: '1h' } as const;
 
 /** One configuration for each code path that decodes values. */
@@ -179,7 +179,7 @@ test('processes that cannot decode a value share one load, and its error if it f
     assert.ok(readers.every(({ done }) => done));
     const answers = readers.map(({ value, error }) => value ?? (error as Error).message);
     if (failure === undefined) assert.deepEqual(new Set(answers), new Set([1]));
-    else for (const answer of answers) assert.match(String(answer), /down/);
+    else for (const answer of answers) assert.match(String(answer), /down|A recent load/);
   }
 });
 

@@ -253,6 +253,13 @@ test('staleIfError serves the cached value during an outage of the database, unt
   assert.equal(app.cache.stats().staleHits, 1);
 });
 
+test('while the cache is not trusted, an answer reaches its caller, and ends the fallback', async () => {
+  const { world, app, followed } = await inOutage({ cache: { staleIfError: '1h' } });
+  const denial = Object.assign(new Error('Forbidden'), { status: 403 });
+  await assert.rejects(world.finish(followed.getOrLoad('user:1', () => Promise.reject(denial))), denial);
+  await assert.rejects(world.finish(app.user(1)), /unreachable/);
+});
+
 test('while the cache is not trusted, parts and traces get the same outcomes as onOutcome', async (t) => {
   const { world, app, followed } = await inOutage({ cache: { staleIfError: '1h' } });
   const traces: unknown[] = [];

@@ -285,6 +285,7 @@ export class FollowedReads {
       resolved: this.#values.resolveOptions(split(options, TRUSTED)[1]),
       read: (changed) => read(route, changed),
       peek: async (key) => (follower.hasRival ? undefined : this.#values.cache.peek(key)),
+      remove: (key) => this.#values.cache.delete(key, { allowPending: true }),
       onStaleHit: () => {
         this.#values.countStaleHit();
         if (nested !== undefined) nested.isStale = true;

@@ -4,7 +4,7 @@
  */
 
 import { inChunks } from '../../adapters/index.js';
-import { callListener, type ResolvedLoadOptions, servesIfError } from '../../client/adapter-api.js';
+import { callListener, isAnswer, type ResolvedLoadOptions, servesIfError } from '../../client/adapter-api.js';
 import { KeysFailed, type Outcome, type Peeked, type ReadOptions } from '../../client/index.js';
 import { within } from '../../engines/index.js';
 import type { Follower } from '../follower/follower.js';
@@ -19,6 +19,8 @@ export interface UntrustedRead {
   readonly read: (options: ReadOptions) => Promise<unknown[]>;
   /** Reads the entry that a trusted read would use. */
   readonly peek: (key: string) => Promise<Peeked | undefined>;
+  /** Deletes that entry. */
+  readonly remove: (key: string) => Promise<unknown>;
   readonly onStaleHit: () => void;
   /** Receives the final outcome of each key, for the counters of the part and for the trace. */
   readonly report: ((outcome: Outcome, key: string) => void) | undefined;
@@ -46,7 +48,21 @@ export async function readOrFallBack(follower: Follower, call: UntrustedRead): P
     return keys.map((key, at) => (stale.has(key) ? stale.get(key) : loaded[at]));
   };
 
-  const reading = call.read({ ...options, onOutcome: (outcome, key) => outcomes.set(key, outcome) });
+  const errorsIn = (error: unknown): (readonly [string, unknown])[] => {
+    if (!call.isBatch) return [[keys[0], error]];
+    return error instanceof KeysFailed ? [...error.errors] : [];
+  };
+  // An answer such as a 404 error deletes the entry, even after `softTimeout`, so that no later read falls back to it.
+  const removeAnswered = async (error: unknown): Promise<never> => {
+    const answered = errorsIn(error).filter(([, one]) => isAnswer(one, resolved));
+    const stale = await findStale(answered.map(([key]) => key));
+    await inChunks([...stale.keys()], (key) => call.remove(key).catch(() => {}));
+    throw error;
+  };
+
+  const reading = call
+    .read({ ...options, onOutcome: (outcome, key) => outcomes.set(key, outcome) })
+    .catch(removeAnswered);
   try {
     const { softTimeoutMs } = resolved;
     if (
@@ -60,9 +76,8 @@ export async function readOrFallBack(follower: Follower, call: UntrustedRead): P
   } catch (error) {
     if (options.signal?.aborted) throw error;
     const failed = call.isBatch && error instanceof KeysFailed ? error : undefined;
-    if (call.isBatch && failed === undefined) throw error;
-    const errors = [...(failed?.errors ?? [[keys[0], error] as const])];
-    const stale = await findStale(errors.map(([key]) => key));
+    const errors = errorsIn(error);
+    const stale = await findStale(errors.filter(([, one]) => !isAnswer(one, resolved)).map(([key]) => key));
     if (stale.size === 0) throw error;
     const values = useStale(stale, failed?.values ?? []);
     const remaining = errors.filter(([key]) => !stale.has(key));

@@ -325,7 +325,7 @@ export const PROGRAMS: Readonly<Record<string, GuideProgram>> = {
   'MikroORM 7': {
     package: '@mikro-orm/postgresql',
     source: (guide) => `
-      import { defineEntity, MikroORM, p, serialize } from '@mikro-orm/postgresql';
+      import { defineEntity, MikroORM, p } from '@mikro-orm/postgresql';
       const User = defineEntity({ name: 'User', tableName: 'users', properties: { id: p.integer().primary(), name: p.text() } });
       const Post = defineEntity({
         name: 'Post',
@@ -341,9 +341,9 @@ export const PROGRAMS: Readonly<Record<string, GuideProgram>> = {
       const em = orm.em.fork();
       await em.findAll(User);
       await check((key, id) =>
-        followed.getOrLoad(key, async () => ${guide('serialize')}(await ${guide('em.')}.findOneOrFail(User, id))));
+        followed.getOrLoad(key, async () => ${guide('em.')}.findOneOrFail(User, id)));
 
-      const hidden = await followed.getOrLoad('without a fork', async () => serialize(await em.findOneOrFail(User, 1)));
+      const hidden = await followed.getOrLoad('without a fork', () => em.findOneOrFail(User, 1));
       assert.equal(hidden.name, 'Ada of public.users');
 
       await checkQueries(open, ({ em }) => ({
@@ -376,8 +376,8 @@ export const PROGRAMS: Readonly<Record<string, GuideProgram>> = {
         return { sequelize, User, Post };
       };
       const db = await open(followed);
-      const plain = { ${guide('raw:')} };
-      await check((key, id) => followed.getOrLoad(key, () => db.User.findByPk(id, plain)));
+      const plain = { raw: true };
+      await check((key, id) => followed.getOrLoad(key, () => db.User.findByPk(id)));
       const titleOnly = { ...plain, attributes: ['title'] };
       await checkBusyPool(async (id) => [
         await db.Post.findByPk(id, titleOnly),
