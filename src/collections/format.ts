@@ -69,6 +69,11 @@ export function recordBytes(kind: Kind, nameLength: number, valueLength: number)
   return kind === Kind.SET ? name : name + NODE_BYTES;
 }
 
+/** Returns true for a set and for a sorted set. */
+export function isSet(kind: Kind | undefined): boolean {
+  return kind === Kind.SET || kind === Kind.SORTED_SET;
+}
+
 export function isKind(value: number): value is Kind {
   return value >= Kind.HASH && value <= Kind.SORTED_SET;
 }

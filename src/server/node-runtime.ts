@@ -15,6 +15,7 @@ import { randomBytes, randomInt } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { KeyHash, Random, readableBytes } from '../base/index.js';
 import { ReadLeases } from '../cluster/index.js';
+import { isSet } from '../collections/index.js';
 import { BlockPool, type RequestReader } from '../resp/index.js';
 import { DATABASE_COUNT, Store } from '../store/index.js';
 import { Acknowledgements } from './acknowledgements/acknowledgements.js';
@@ -159,6 +160,7 @@ export class NodeRuntime implements CommandNode {
     this.keyspace = new Keyspace(this.store, this.watches, this.tracking, this.leases.table);
     this.keyspace.events.parse(options.notifyKeyspaceEvents)?.();
     this.keyspace.onCollectionEvicted = (ref) => this.stats.countEviction(this.collections.kindOf(ref));
+    this.store.isSet = (ref) => isSet(this.collections.kindOf(ref));
     this.hotKeys = new HotKeys(this, hash, random);
     this.hotKeys.busyKey.onWarning = (found) => pushBusyKey(found, this.sessions.all(), this.outbox);
     this.keyspace.onFlushing = (db) => this.hotKeys.forget(db === ALL_DATABASES ? undefined : db);

@@ -9,6 +9,11 @@
  * entry that fits always finds room. `fits` bounds that excess, and `Store.staysFull` tells the server to refuse writes
  * while it lasts.
  *
+ * Other clients list the keys of a tag in a set, which nobody reads until the tag is invalidated. If such a set were evicted
+ * before those keys, they would stay stale. So under every policy, a set whose turn has come moves to the queue KEPT. The
+ * oldest set there is evicted only if the queue exceeds KEPT_SHARE, or if nothing else is left. An eviction that has passed
+ * MAX_PASSED sets pauses, and the reservation takes one page above the limit, which `Store.reclaim` frees again.
+ *
  * Worst case, per page that a reservation needs: one page of moves, and evictions until some class can spare a page:
  * fewer than the cells of one page of each class together (20,768 with pages of 64 KB).
  */
@@ -49,6 +54,8 @@ const SHAPE = HEADER_MASK | LARGE;
 /** This bounds the memory of `spared`, and the number of entries that one eviction passes over. */
 const MAX_SPARED_KEYS = 65_536;
 
+/** The sets that would otherwise have been evicted may take this share of the memory limit. One set can have a quarter, plus its spare room. */
+const KEPT_SHARE = 1 / 2;
 /** Under `volatile-lru`, a write or a script may exceed the memory limit by this share. */
 const MAX_EXCESS_SHARE = 1 / 16;
 /** An entry's share of the index, and of the list of lifetimes. */
@@ -58,6 +65,8 @@ const TABLE_BYTES = 4;
 export interface Evictor {
   /** Returns true if the entry has expired, or was flushed or deleted by a tag. */
   isGone(ref: Ref): boolean;
+  /** Returns true if the entry is a live set or sorted set. */
+  mayListKeys(ref: Ref): boolean;
   /** Must call `drop`. */
   evict(ref: Ref): void;
 }
@@ -88,6 +97,8 @@ export class Entries {
   readonly #moved = (from: Ref, to: Ref): void => this.#cellMoved(from, to);
   /** Must not be evicted by a reservation. Updated when the entry is moved. 0: none. */
   #pinned: Ref = 0;
+  /** True if the last eviction has passed MAX_PASSED sets, and the next one has to search further. */
+  #isSearchPaused = false;
 
   constructor(options: PagesOptions, pageLimit: number, evictor: Evictor) {
     this.arena = new Arena(options);
@@ -322,7 +333,7 @@ export class Entries {
       return 1 + moved;
     }
     // If entries with a TTL exist but none was evicted, the search has passed that many others.
-    return this.evictOne() || (this.lifetimes.count > 0 ? MAX_PASSED : 0);
+    return this.evictOne() || (this.#isSearchPaused || this.lifetimes.count > 0 ? MAX_PASSED : 0);
   }
 
   /** The pages that `shrink` could give up. It is 0 if they are too few to drain a chunk. */
@@ -362,7 +373,8 @@ export class Entries {
 
   /** Evicts the entry that the policy chooses. Returns the number of its cells, or 0 if there is none to evict. */
   evictOne(): number {
-    let ref = this.s3fifo === undefined ? this.#oldest() : this.s3fifo.victim(this.#pinned);
+    this.#isSearchPaused = false;
+    let ref = this.#victim(this.s3fifo);
     if (ref !== 0 && this.#mustStay(ref)) ref = this.#victimInsteadOf(ref);
     if (ref === 0) return 0;
     const cells = this.cellsOf(ref);
@@ -370,9 +382,45 @@ export class Entries {
     return cells;
   }
 
-  /** Returns the oldest entry that the policy allows to evict, or 0. */
+  get maxKeptBytes(): number {
+    return this.budgetPages * this.arena.pageBytes * KEPT_SHARE;
+  }
+
+  /** A set that exceeds the share by itself is not kept, because it would only push out all others. */
+  isWorthKeeping(ref: Ref): boolean {
+    return this.#evictor.mayListKeys(ref) && this.bodies.cellBytesOf(ref) <= this.maxKeptBytes;
+  }
+
+  /** Returns the next entry to evict, or 0. The sets that the policy chooses on the way move to KEPT. */
+  #victim(s3fifo: S3Fifo | undefined): Ref {
+    const { order } = this;
+    for (let passed = 0; passed < MAX_PASSED; passed++) {
+      const surplus = order.keptBytes > this.maxKeptBytes ? this.#oldestKept() : 0;
+      if (surplus !== 0 || this.#isSearchPaused) return surplus;
+      const ref = s3fifo === undefined ? this.#oldest() : s3fifo.victim(this.#pinned);
+      if (ref === 0) return this.keepsPersistent && !order.hasPassedAll ? 0 : this.#oldestKept();
+      if (!this.isWorthKeeping(ref) || this.#mustStay(ref)) return ref;
+      order.moveToKept(ref);
+    }
+    this.#isSearchPaused = true;
+    return 0;
+  }
+
+  /** Returns the oldest entry of KEPT that may be evicted, or 0. The others leave the queue, so they are passed only once. */
+  #oldestKept(): Ref {
+    const { order } = this;
+    for (let passed = 0; passed < MAX_PASSED; passed++) {
+      const ref = order.oldestInKept;
+      if (ref === 0 || !(this.#mustStay(ref) || (this.keepsPersistent && this.isPersistent(ref)))) return ref;
+      order.moveToFront(ref);
+    }
+    this.#isSearchPaused = true;
+    return 0;
+  }
+
+  /** Returns the oldest entry outside of KEPT that the policy allows to evict, or 0. */
   #oldest(): Ref {
-    return this.keepsPersistent ? this.order.oldestWithTtl() : this.order.oldest;
+    return this.keepsPersistent ? this.order.oldestWithTtl() : this.order.oldestOutsideKept;
   }
 
   #mustStay(ref: Ref): boolean {
@@ -383,10 +431,12 @@ export class Entries {
   #victimInsteadOf(chosen: Ref): Ref {
     const { order } = this;
     order.moveToFront(chosen);
-    for (let ref = this.#oldest(); ref !== chosen; ref = this.#oldest()) {
+    for (let ref = this.#victim(undefined); ref !== chosen; ref = this.#victim(undefined)) {
       if (ref === 0 || !this.#mustStay(ref)) return ref;
       order.moveToFront(ref);
     }
+    const kept = this.#oldestKept();
+    if (kept !== 0 || this.#isSearchPaused) return kept;
     // The spared keys alone fill the store.
     this.spared?.clear();
     if (chosen === this.#pinned) order.moveToFront(chosen);
@@ -436,13 +486,17 @@ export class Entries {
 
   /** Allows more pages when nothing can be evicted, or returns false. The ghosts give way, so that the same values fit as under LRU. */
   #raiseLimit(): boolean {
-    if (this.keepsPersistent) {
-      this.arena.pages.limit++;
+    const { pages, pageBytes } = this.arena;
+    // The largest stores have no addresses to spare, so the search goes on at once.
+    if (this.#isSearchPaused && pages.limit * pageBytes > MAX_ARENA_BYTES * (1 - MAX_EXCESS_SHARE))
+      return true;
+    if (this.keepsPersistent || this.#isSearchPaused) {
+      pages.limit++;
       return true;
     }
-    if (this.arena.pages.limit >= this.budgetPages) return false;
+    if (pages.limit >= this.budgetPages) return false;
     this.s3fifo?.dropGhosts();
-    this.arena.pages.limit = this.budgetPages;
+    pages.limit = this.budgetPages;
     return true;
   }
 

@@ -44,10 +44,7 @@ const KEPT_BYTES = EXPIRED_AT;
 const LENGTH_BYTES = 2;
 /** A tag takes this much room behind a value, in addition to its name. */
 export const BYTES_PER_TAG = LENGTH_BYTES + KEPT_BYTES;
-/**
- * The room for all tags of a value. Released nodes accept only 32 tags from a client, but any number from another node, as long as
- * they take no more room than 32 of the longest. Raising this would therefore break a rolling upgrade.
- */
+/** The room for all tags of a value. Released nodes refuse more from another node, so raising this would break a rolling upgrade. */
 export const MAX_TAGS_BYTES = 32 * (MAX_TAG_BYTES + BYTES_PER_TAG);
 const MAX_STATES_BYTES = MAX_TAGS_BYTES + LENGTH_BYTES;
 const NO_HASHES: readonly number[] = [];

@@ -1,11 +1,14 @@
 /**
- * The order in which entries are evicted, kept as one doubly linked list through the entries. It has three queues:
+ * The order in which entries are evicted, kept as one doubly linked list through the entries. It has four queues:
  *
- *   newest [ MAIN ][ FRESH ][ TRIAL ] oldest      the word NEWER points to the left, OLDER to the right
+ *   newest [ MAIN ][ FRESH ][ TRIAL ][ KEPT ] oldest      the word NEWER points to the left, OLDER to the right
  *
  * Under LRU, every use moves an entry to the front of MAIN, which writes to three entries, and the oldest entry is
- * evicted. The other two queues are for s3-fifo.ts. The list is valid under all policies at all times, so a change of
+ * evicted. FRESH and TRIAL are for s3-fifo.ts. The list is valid under all policies at all times, so a change of
  * the policy moves no entry.
+ *
+ * KEPT holds the sets that the policy has chosen, but that may list the keys of a tag. The policies do not look at this
+ * queue, and a use moves an entry from there to MAIN.
  *
  * Under `volatile-lru`, the search for the oldest entry with a TTL continues where it has ended, so it passes a persistent
  * entry only once for each use.
@@ -17,7 +20,7 @@
  *
  * A walk visits the entries that existed when it began, the oldest first. It has one span for MAIN and one for the other
  * queues, because new entries arrive between the two. The ends of a span are updated when their entries are moved or
- * removed. An entry that goes to the front of MAIN or becomes cold during a walk is marked, because the walk will not reach it there.
+ * removed. An entry that goes to the front of MAIN or to KEPT, or becomes cold, during a walk is marked, because the walk will not reach it there.
  */
 import type { Arena } from './arena.js';
 import type { Bodies } from './bodies.js';
@@ -26,6 +29,7 @@ import {
   EXPIRES,
   FRESH,
   HITS_MASK,
+  KEPT,
   MARKED,
   NEWER,
   OLDER,
@@ -36,7 +40,7 @@ import {
   USED_IN_WALK,
 } from './layout.js';
 
-/** One search for an entry with a TTL passes at most this many others, which takes about a millisecond. */
+/** One search for an entry to evict passes at most this many others, which takes about a millisecond. */
 export const MAX_PASSED = 16_384;
 
 /** From `next` to `last`, both included. Both are 0 if nothing is left. */
@@ -57,11 +61,16 @@ export class EvictionOrder {
   /** The sizes of the cells in these queues. */
   freshBytes = 0;
   trialBytes = 0;
-  /** The newest entry that is not in MAIN, the newest one in TRIAL, and the newest cold one. Each is 0 if there is none. */
+  keptBytes = 0;
+  /**
+   * The borders: the newest entry that is not in MAIN, the newest one in TRIAL, the newest cold one, and the newest one in KEPT. The border of
+   * an empty part equals the next border, and the last one is 0 if KEPT is empty.
+   */
   protected behindMain: Ref = 0;
   protected newestTrial: Ref = 0;
   #newestCold: Ref = 0;
-  /** This entry and all older ones are persistent or cold. It is 0 until `oldestWithTtl` has passed an entry. */
+  protected newestKept: Ref = 0;
+  /** This entry and all older ones are persistent, cold or in KEPT. `oldestWithTtl` advances it. */
   #newestPassed: Ref = 0;
   protected readonly times: UseTimes;
   #untilMark = 0;
@@ -88,7 +97,7 @@ export class EvictionOrder {
     return this.times.lastUse(this.#word(ref, STATE) & QUEUE_MASK ? this.oldestInMain : ref);
   }
 
-  /** This and the next two are 0 if the queue is empty. */
+  /** This and the next three are 0 if the queue is empty. */
   get oldestInMain(): Ref {
     return this.#newerThan(this.behindMain);
   }
@@ -98,7 +107,15 @@ export class EvictionOrder {
   }
 
   get oldestInTrial(): Ref {
-    return this.newestTrial === 0 ? 0 : this.oldest;
+    return this.newestTrial === this.newestKept ? 0 : this.oldestOutsideKept;
+  }
+
+  get oldestInKept(): Ref {
+    return this.newestKept === 0 ? 0 : this.oldest;
+  }
+
+  get oldestOutsideKept(): Ref {
+    return this.#newerThan(this.newestKept);
   }
 
   /**
@@ -106,7 +123,7 @@ export class EvictionOrder {
    * or loses its TTL must be moved to the front, and a persistent entry must not be made cold.
    */
   oldestWithTtl(): Ref {
-    if (this.hasColdEntries) return this.oldest;
+    if (this.hasColdEntries) return this.oldestOutsideKept;
     for (let passed = 0; passed < MAX_PASSED; passed++) {
       const ref = this.#newerThan(this.#newestPassed);
       if (ref === 0 || this.#word(ref, STATE) & EXPIRES) return ref;
@@ -115,14 +132,19 @@ export class EvictionOrder {
     return 0;
   }
 
+  /** Whether `oldestWithTtl` has reached the newest entry. */
+  get hasPassedAll(): boolean {
+    return this.#newestPassed === this.newest;
+  }
+
   get hasColdEntries(): boolean {
-    return this.#newestCold !== 0;
+    return this.#newestCold !== this.newestKept;
   }
 
   /** Whether the cold entries take at least this much memory. It visits only as many of them as that needs. */
   hasColdBytes(bytes: number): boolean {
     let left = bytes;
-    for (let ref = this.#newestCold; ref !== 0 && left > 0; ref = this.#word(ref, OLDER))
+    for (let ref = this.#newestCold; ref !== this.newestKept && left > 0; ref = this.#word(ref, OLDER))
       left -= this.#bodies.cellBytesOf(ref);
     return left <= 0;
   }
@@ -145,7 +167,7 @@ export class EvictionOrder {
 
   /** A use under LRU. */
   touch(ref: Ref): void {
-    if (ref !== this.newest || this.#untilMark <= 0) this.moveToFront(ref);
+    if (ref !== this.newest || this.#untilMark <= 0 || ref === this.newestKept) this.moveToFront(ref);
   }
 
   /** Makes an entry of any queue the newest of MAIN. */
@@ -169,13 +191,17 @@ export class EvictionOrder {
   /** Makes an entry that has just been written the newest of the cold entries. */
   makeCold(ref: Ref): void {
     this.remove(ref);
-    const older = this.#newestCold;
-    this.#insertAfter(older, ref, TRIAL);
-    if (this.behindMain === older) this.behindMain = ref;
-    if (this.newestTrial === older) this.newestTrial = ref;
-    this.#newestCold = ref;
+    this.#insertAtBorder(this.#newestCold, ref, TRIAL);
     this.trialBytes += this.#bodies.cellBytesOf(ref);
-    if (this.#walks.length > 0) this.#markForWalks(ref);
+  }
+
+  /** Makes an entry of any queue the newest of KEPT. */
+  moveToKept(ref: Ref): void {
+    this.remove(ref);
+    if (this.#newestPassed === this.newestKept) this.#newestPassed = ref;
+    this.#insertAtBorder(this.newestKept, ref, KEPT);
+    this.newestKept = ref;
+    this.keptBytes += this.#bodies.cellBytesOf(ref);
   }
 
   /** A use moves a cold entry to MAIN under LRU, and gives it a hit under S3-FIFO. */
@@ -183,9 +209,9 @@ export class EvictionOrder {
     return (this.#word(ref, STATE) & (QUEUE_MASK | HITS_MASK)) === TRIAL;
   }
 
-  /** The next cold entry will be the oldest of all, and the next search for an entry with a TTL starts at the oldest. */
+  /** The next cold entry will be the oldest outside of KEPT, and the next search for an entry with a TTL starts there. */
   endCold(): void {
-    this.#newestCold = this.#newestPassed = 0;
+    this.#newestCold = this.#newestPassed = this.newestKept;
   }
 
   /** The entry was moved, with its words. Its cells have grown by `addedBytes`. */
@@ -206,9 +232,9 @@ export class EvictionOrder {
   }
 
   clear(): void {
-    this.newest = this.oldest = this.behindMain = this.newestTrial = 0;
+    this.newest = this.oldest = this.behindMain = this.newestTrial = this.newestKept = 0;
     this.endCold();
-    this.freshBytes = this.trialBytes = 0;
+    this.freshBytes = this.trialBytes = this.keptBytes = 0;
     this.times.clear();
     for (const { spans } of this.#walks) for (const span of spans) finish(span);
   }
@@ -256,6 +282,15 @@ export class EvictionOrder {
     }
   }
 
+  /** `older` is the border of the cold entries or of KEPT. The borders of the empty parts in front of it move along. */
+  #insertAtBorder(older: Ref, ref: Ref, queue: number): void {
+    this.#insertAfter(older, ref, queue);
+    if (this.behindMain === older) this.behindMain = ref;
+    if (this.newestTrial === older) this.newestTrial = ref;
+    if (this.#newestCold === older) this.#newestCold = ref;
+    if (this.#walks.length > 0) this.#markForWalks(ref);
+  }
+
   /** If `older` is 0, the entry becomes the oldest. It has no hits afterwards. */
   #insertAfter(older: Ref, ref: Ref, queue: number): void {
     const words = this.#arena.wordsOf(ref);
@@ -291,8 +326,11 @@ export class EvictionOrder {
     if (from === this.behindMain) this.behindMain = to;
     if (from === this.newestTrial) this.newestTrial = to;
     if (from === this.#newestCold) this.#newestCold = to;
-    if (state & FRESH) this.freshBytes += addedBytes;
-    else this.trialBytes += addedBytes;
+    if (from === this.newestKept) this.newestKept = to;
+    const queue = state & QUEUE_MASK;
+    if (queue === FRESH) this.freshBytes += addedBytes;
+    else if (queue === TRIAL) this.trialBytes += addedBytes;
+    else this.keptBytes += addedBytes;
   }
 
   #markForWalks(ref: Ref): void {

@@ -61,6 +61,7 @@ export const HITS_MASK = 3 << HITS_SHIFT;
 export const MAIN = 0;
 export const FRESH = 1 << 12;
 export const TRIAL = 1 << 13;
+export const KEPT = FRESH | TRIAL;
 export const QUEUE_MASK = FRESH | TRIAL;
 export const LIVE = 1 << 24;
 export const FRAGMENT = 1 << 25;

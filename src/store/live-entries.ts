@@ -12,6 +12,7 @@ import { Entries, type Evictor } from './entries.js';
 import {
   ATTRIBUTED,
   attributesAt,
+  COLLECTION,
   DATABASE_MASK,
   DATABASE_SHIFT,
   EXPIRES,
@@ -48,6 +49,8 @@ export class LiveEntries implements Evictor {
   keepsExpired: ((ref: Ref) => boolean) | undefined;
   /** Whether an entry was deleted by one of its tags. Undefined until there is a tagged entry. */
   isOutdated: ((ref: Ref, isUse: boolean) => boolean) | undefined;
+  /** Whether a collection is a set or a sorted set. */
+  isSet: (ref: Ref) => boolean = () => false;
   readonly current: CurrentEntries;
   readonly #slotKey = Block.ofLength(SLOT_KEY_BYTES);
 
@@ -105,6 +108,10 @@ export class LiveEntries implements Evictor {
 
   isGone(ref: Ref, usesTags = true): boolean {
     return this.isFlushed(ref) || this.#hasEnded(ref, this.state(ref), usesTags);
+  }
+
+  mayListKeys(ref: Ref): boolean {
+    return this.#typeOf(ref) === COLLECTION && this.isSet(ref) && !this.isGone(ref);
   }
 
   isFlushed(ref: Ref): boolean {

@@ -82,7 +82,7 @@ export class Prefetch {
     const { order, s3fifo } = this.#entries;
     let found = 0;
     let fresh = order.oldestInFresh;
-    for (let ref = order.oldest; ref !== 0 && found < count; ) {
+    for (let ref = order.oldestOutsideKept; ref !== 0 && found < count; ) {
       const words = arena.wordsOf(ref);
       wanted[found++] = words[arena.wordAt(ref) + HASH];
       ref = words[arena.wordAt(ref) + NEWER];

@@ -24,6 +24,7 @@ import {
   HASH,
   HITS_MASK,
   HITS_SHIFT,
+  KEPT,
   MAIN,
   QUEUE_MASK,
   type Ref,
@@ -107,7 +108,7 @@ export class S3Fifo {
 
   /** A new entry has replaced one with this STATE. The write is a hit, which takes an entry from TRIAL to MAIN. */
   replaced(ref: Ref, state: number): void {
-    if (state & FRESH) this.#setHits(ref, hitsOf(state));
+    if ((state & QUEUE_MASK) === FRESH) this.#setHits(ref, hitsOf(state));
     else this.#toMain(ref, (state & QUEUE_MASK) === MAIN ? Math.min(MAX_HITS, hitsOf(state) + 1) : 0);
   }
 
@@ -115,8 +116,9 @@ export class S3Fifo {
     const words = this.#arena.wordsOf(ref);
     const at = this.#arena.wordAt(ref) + STATE;
     const state = words[at];
-    if ((state & HITS_MASK) !== HITS_MASK && (state & FRESH) === 0)
-      words[at] = isTag(state) ? state | HITS_MASK : state + (1 << HITS_SHIFT);
+    if ((state & HITS_MASK) === HITS_MASK) return;
+    if ((state & FRESH) === 0) words[at] = isTag(state) ? state | HITS_MASK : state + (1 << HITS_SHIFT);
+    else if ((state & QUEUE_MASK) === KEPT) this.#toMain(ref, 0);
   }
 
   /** Chooses the next entry to evict, which the caller must then remove. Returns 0 if there is none but `pinned`. */

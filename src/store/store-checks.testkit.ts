@@ -14,6 +14,7 @@ import {
   FRAGMENT,
   FRESH,
   HASH,
+  KEPT,
   LARGE,
   LIVE,
   MAIN,
@@ -111,19 +112,22 @@ function verifyFragments({ arena, bodies }: Entries, ref: Ref, count: number): v
 }
 
 function verifyOrder({ arena, bodies, index, order }: Entries): void {
-  let [count, newer, queue, freshBytes, trialBytes] = [0, 0, MAIN, 0, 0];
+  let [count, newer, queue, freshBytes, trialBytes, keptBytes] = [0, 0, MAIN, 0, 0, 0];
   for (let ref = order.newest; ref !== 0; count++) {
     assert(count <= index.entries, 'the eviction order has no cycle');
     assert(wordOf(arena, ref, NEWER) === newer, 'the eviction order is linked in both directions');
     if (ref === order['behindMain']) queue = FRESH;
     if (ref === order['newestTrial']) queue = TRIAL;
+    if (ref === order['newestKept']) queue = KEPT;
     assert((wordOf(arena, ref, STATE) & QUEUE_MASK) === queue, 'an entry knows its queue');
     if (queue === FRESH) freshBytes += bodies.cellBytesOf(ref);
     if (queue === TRIAL) trialBytes += bodies.cellBytesOf(ref);
+    if (queue === KEPT) keptBytes += bodies.cellBytesOf(ref);
     newer = ref;
     ref = wordOf(arena, ref, OLDER);
   }
   assert(freshBytes === order.freshBytes && trialBytes === order.trialBytes, 'queues count their bytes');
+  assert(keptBytes === order.keptBytes, 'the bytes of the kept sets are counted');
   assert(order.oldest === newer, 'the eviction order ends with the oldest entry');
   assert(count === index.entries, 'the eviction order holds every entry');
 }

@@ -15,10 +15,12 @@ export interface Shape {
   /** If true, the store begins with S3-FIFO, and its policy changes now and then. */
   readonly changesPolicy?: boolean;
   readonly isVolatile?: boolean;
+  /** If true, some of the values are sets. */
+  readonly hasSets?: boolean;
 }
 
 export type Operation =
-  | { kind: 'set' | 'load'; db: number; key: number; length: number; ttl: number }
+  | { kind: 'set' | 'load' | 'collect'; db: number; key: number; length: number; ttl: number }
   | { kind: 'read' | 'find' | 'remove'; db: number; key: number }
   | { kind: 'expire' | 'markStale'; db: number; key: number; ttl: number }
   | { kind: 'resize'; db: number; key: number; length: number }
@@ -39,6 +41,7 @@ export function operations({
   pageBytes,
   databases,
   changesPolicy,
+  hasSets,
 }: Omit<Shape, 'pages'>): fc.Arbitrary<Operation> {
   const db = fc.nat(databases - 1);
   const length = fc.oneof(
@@ -49,6 +52,7 @@ export function operations({
   const of = <K extends Operation['kind']>(kind: K) => fc.constant(kind);
   return fc.oneof(
     { weight: 48, arbitrary: fc.record({ kind: of('set'), db, key, length, ttl }) },
+    ...(hasSets ? [{ weight: 48, arbitrary: fc.record({ kind: of('collect'), db, key, length, ttl }) }] : []),
     { weight: 16, arbitrary: fc.record({ kind: of('load'), db, key, length, ttl }) },
     { weight: 4, arbitrary: fc.record({ kind: of('markStale'), db, key, ttl }) },
     { weight: 16, arbitrary: fc.record({ kind: of('read'), db, key }) },

@@ -2,14 +2,15 @@ import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { test } from 'vitest';
 import { Block, byteString, KeyHash, Random } from '../base/index.js';
-import { type Ref, Store } from './index.js';
+import { COLLECTION, type Ref, STRING, Store } from './index.js';
 import { verifyStore } from './store-checks.testkit.js';
 import { type Operation, operations, type Shape } from './store-operations.testkit.js';
 
 /**
  * Compares the store with a naive Map at tiny sizes, so that pages fill, cells move, the index splits and merges, and
  * entries are evicted from the start. After every step all structures are verified, the contents must be those of the
- * Map, and under LRU, evicted entries must have been the least recently used.
+ * Map, and under LRU, evicted entries must have been the least recently used of their kind. A set is evicted only if the sets
+ * that are older than all other entries exceed half of the memory, if it does so by itself, or if nothing else is left.
  */
 /** Set RUNS=5000 for more. */
 const RUNS = Number(process.env['RUNS'] ?? 40);
@@ -20,6 +21,7 @@ interface ModelEntry {
   freshUntil: number;
   load: number;
   isAbsent: boolean;
+  isSet?: boolean;
 }
 
 const PLAIN = { freshUntil: 0, load: 0, isAbsent: false };
@@ -32,6 +34,9 @@ class World {
   now = 1000;
   writes = 0;
   evictions = 0;
+  /** How often a string was evicted although a set was older, and how often a set was evicted. */
+  setsPassed = 0;
+  setsEvicted = 0;
   evictionsBefore = 0;
   externalBytes = 0;
 
@@ -47,6 +52,7 @@ class World {
       eviction: shape.changesPolicy ? 's3fifo' : shape.isVolatile ? 'volatile-lru' : 'lru',
     });
     this.store.onRemove = (ref, reason) => this.removed(ref, reason);
+    this.store.isSet = () => true;
   }
 
   key(index: number): Block {
@@ -80,10 +86,37 @@ class World {
     } else {
       this.evictions++;
       assert.ok(this.store.mayEvict(entry.expiry), 'volatile-lru evicts only keys with a TTL');
-      const oldest = [...this.model].find(([, { expiry }]) => this.store.mayEvict(expiry))?.[0];
-      if (!this.shape.changesPolicy) assert.equal(name, oldest, 'the least recently used key is evicted');
+      if (entry.isSet) this.setsEvicted++;
+      if (!this.shape.changesPolicy) this.checkVictim(name, entry);
     }
     this.model.delete(name);
+  }
+
+  checkVictim(name: string, { isSet }: ModelEntry): void {
+    const evictable = [...this.model].filter(([, { expiry }]) => this.store.mayEvict(expiry));
+    const names = evictable.map(([one]) => one);
+    const firstString = evictable.findIndex(([, one]) => !one.isSet);
+    if (!isSet) {
+      assert.equal(name, names[firstString], 'the least recently used string is evicted');
+      if (firstString > 0) this.setsPassed++;
+      return;
+    }
+    const { entries } = this.store['live'];
+    const half = (entries.budgetPages * this.shape.pageBytes) / 2;
+    const oldSets = firstString < 0 ? names : names.slice(0, firstString);
+    if (oldSets.includes(name) && this.bytesOf(name) > half) return;
+    assert.equal(name, names[0], 'the least recently used set is evicted');
+    // The newest entry may be the one for which room is being made.
+    if (firstString < 0 || firstString === names.length - 1) return;
+    assert.ok(
+      oldSets.reduce((sum, one) => sum + this.bytesOf(one), 0) > half,
+      'sets stay within their share',
+    );
+  }
+
+  bytesOf(name: string): number {
+    const [db, key] = name.split('/');
+    return this.store.entryBytes(this.store.peek(Number(db), Block.of(key), 0, key.length));
   }
 
   live(name: string): ModelEntry | undefined {
@@ -152,7 +185,8 @@ class World {
     const text = byteString(key, 0, key.bytes.length);
     const name = this.name(op.db, text);
     const entry = this.live(name);
-    if (op.kind === 'set' || op.kind === 'load') {
+    if (op.kind === 'set' || op.kind === 'load' || op.kind === 'collect') {
+      const isSet = op.kind === 'collect';
       const value = this.fresh(op.length);
       const expiry = op.ttl === 0 ? 0 : this.now + op.ttl;
       const held = this.model.get(name);
@@ -160,7 +194,7 @@ class World {
       const order = [...this.model];
       this.model.delete(name);
       const attributes =
-        op.kind === 'set'
+        op.kind !== 'load'
           ? PLAIN
           : { freshUntil: expiry - 1, load: this.writes, isAbsent: this.writes % 2 === 1 };
       const { freshUntil, load, isAbsent } = attributes;
@@ -174,11 +208,11 @@ class World {
         isAbsent,
       };
       const ref =
-        op.kind === 'set'
-          ? store.set(op.db, key, 0, text.length, value, 0, op.length, expiry)
+        op.kind !== 'load'
+          ? store.set(op.db, key, 0, text.length, value, 0, op.length, expiry, isSet ? COLLECTION : STRING)
           : store.setLoaded(op.db, key, 0, text.length, loaded);
       if (ref === 0) this.refused(op.length, order);
-      else this.toFront(name, { value: byteString(value, 0, op.length), expiry, ...attributes });
+      else this.toFront(name, { value: byteString(value, 0, op.length), expiry, isSet, ...attributes });
       return;
     }
     const ref = op.kind === 'read' ? store.read(op.db, key, 0, text.length) : this.locate(op.db, key);
@@ -210,6 +244,7 @@ class World {
         return;
       }
       case 'markStale':
+        if (entry.isSet) return;
         this.toFront(name, entry);
         assert.notEqual(store.setFreshUntil(ref, this.now + op.ttl), 0);
         entry.freshUntil = this.now + op.ttl;
@@ -336,6 +371,7 @@ function naive(title: string, shape: Omit<Shape, 'pages'>, runs: number): void {
   test(`the store behaves like a naive map with ${shape.changesPolicy ? 'changing policies' : shape.isVolatile ? 'volatile-lru' : 'strict LRU'} (${title})`, () => {
     let evictions = 0;
     let moved = 0;
+    let [setsPassed, setsEvicted] = [0, 0];
     fc.assert(
       fc.property(
         // The smallest store has no page to spare for the ghosts of S3-FIFO.
@@ -344,6 +380,8 @@ function naive(title: string, shape: Omit<Shape, 'pages'>, runs: number): void {
         (pages, ops) => {
           const world = check({ ...shape, pages }, ops);
           evictions += world.evictions;
+          setsPassed += world.setsPassed;
+          setsEvicted += world.setsEvicted;
           moved += world.store.cellsMoved;
         },
       ),
@@ -351,6 +389,8 @@ function naive(title: string, shape: Omit<Shape, 'pages'>, runs: number): void {
     );
     assert.ok(evictions > 100, `only ${evictions} evictions`);
     assert.ok(moved > 20, `only ${moved} cells were moved`);
+    if (shape.hasSets && !shape.changesPolicy)
+      assert.ok(setsPassed > 20 && setsEvicted > 20, `${setsPassed} and ${setsEvicted}`);
   });
 }
 
@@ -367,6 +407,9 @@ naive(
   { ...tiny, pageBytes: 1024, databases: 3, longKeys: true, changesPolicy: true },
   Math.ceil(RUNS / 2),
 );
+naive('sets', { ...tiny, pageBytes: 256, databases: 3, hasSets: true }, RUNS);
+naive('sets', { ...tiny, pageBytes: 256, isVolatile: true, hasSets: true }, RUNS);
+naive('sets', { ...tiny, pageBytes: 1024, changesPolicy: true, hasSets: true }, RUNS);
 
 const pageBytes = 64 * 1024;
 const beforeSignBit = (16 * 2 ** 30) / pageBytes - 8;

@@ -30,10 +30,9 @@ export function floodingPrefixes(nodes: readonly Pick<NodeReport, 'address' | 'i
 
 function remedyFor(infos: readonly ReadonlyMap<string, string>[]): string {
   const policies = infos.map((info) => info.get('eviction_policy'));
-  const hasTagSets = infos.some((info) => Number(info.get('evicted_sets')) > 0);
   const otherwise = 'give these keys a shorter TTL or a cache of their own, or raise --max-memory';
-  if (hasTagSets || policies.includes('volatile-lru'))
-    return `S3-FIFO would evict the sets in which packages list their tags, so ${otherwise}`;
+  if (policies.includes('volatile-lru'))
+    return `S3-FIFO would also evict the keys without a TTL, which volatile-lru keeps, so ${otherwise}`;
   if (policies.every((policy) => policy === 's3fifo')) return `S3-FIFO is already in use, so ${otherwise}`;
   return `Switch to S3-FIFO, which first evicts the keys that are never read: run \`CONFIG SET eviction s3fifo\` on every node, and add \`--eviction s3fifo\` for the next start. Otherwise, ${otherwise}`;
 }

@@ -8,7 +8,7 @@ import { delayingClients } from './delaying-clients.js';
 import type { Finding } from './finding.js';
 import { floodingPrefixes } from './flooding-prefix.js';
 
-/** The sections of INFO that these findings need. Older releases lack most of the fields, and so have no findings. */
+/** The sections of INFO that these findings need. */
 export const NODE_SECTIONS = ['server', 'stats', 'unsupported', 'delays', 'eviction', 'prefixes'];
 
 /** A restart or a dropped line of the log is reported for this long, as it is by the alerts. */
@@ -73,7 +73,7 @@ const checks: readonly Check[] = [
     what: (nodes, values) =>
       `${nodes} evicted ${setsCounted(sum(values('evicted_sets')), sum(values('evicted_sorted_sets')))}. If a package lists the keys of a tag in such a set, invalidating that tag can now leave stale values, without any error. The tags of Nuthatch's own library are not affected`,
     remedy:
-      'If you use such a package, its values must have a TTL, its tag sets must have none (CACHEOPS_LRU in django-cacheops), and all nodes must have --eviction volatile-lru. Then clear its whole cache once. CONFIG RESETSTAT on each of these nodes clears this finding',
+      'A node keeps sets in up to half of its memory. If you use such a package, raise --max-memory, or prune its tag sets. Then clear its whole cache once. CONFIG RESETSTAT on each of these nodes clears this finding',
   },
   {
     kind: 'out-of-memory',

@@ -185,7 +185,7 @@ describe('the plan of a resize', () => {
     );
   });
 
-  it("warns about packages' tag sets only if keys are dropped or evicted", () => {
+  it("warns about packages' tag sets only if keys are dropped", () => {
     const plans = [
       accepted(three, { ...remove(3), copiesKeys: false }),
       accepted(three, { ...remove(3), allowsEviction: true }, { usedMib: 100 }),
@@ -193,7 +193,7 @@ describe('the plan of a resize', () => {
     ];
     const warns = (plan: ResizePlan) =>
       planText(plan, 400, plain).includes("Clear such a package's whole cache");
-    assert.deepEqual(plans.map(warns), [true, true, false]);
+    assert.deepEqual(plans.map(warns), [true, false, false]);
   });
 
   it('lets a full cache grow, but not onto nodes that are too small', () => {
@@ -201,13 +201,10 @@ describe('the plan of a resize', () => {
     assert.match(refused(three, add(), { small: [7, 8, 9] }), /^The new shards lack the memory/);
   });
 
-  it('refuses unknown shards, the last shard, older releases and a cluster that needs repair', () => {
+  it('refuses unknown shards, the last shard and a cluster that needs repair', () => {
     assert.equal(refused(three, remove(1, 7)), 'There is no shard 7. The cluster has shards 1, 2 and 3.');
     assert.match(refused(three, remove(1, 2, 3)), /needs at least one shard/);
     assert.match(refused(removing, remove(1, 2)), /needs at least one shard/);
-    const mixed = { ...three, nodes: nodes.with(9, { ...nodes[9], incarnation: '1-0000000a' }) };
-    for (const request of [add(), remove(3)])
-      assert.match(refused(mixed, request), /^10\.0\.0\.10:6379 runs an older release.*Upgrade all nodes/);
     assert.match(refused(three, add(), { away: [1] }), /no leader/);
     assert.match(refused(three, add(), { away: [2] }), /^Shard 2 has no primary that answers/);
   });

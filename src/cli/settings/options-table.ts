@@ -211,7 +211,7 @@ export const optionsTable = {
     kind: choice(evictionPolicies, { 's3-fifo': 's3fifo', 'allkeys-lru': 'lru', 'allkeys-lfu': 's3fifo' }),
     default: defaults.eviction,
     group: 'Memory',
-    help: 'Which keys are evicted when the cache is full. "lru" evicts the least recently used key. "s3fifo" prefers to keep keys that are read repeatedly, which usually causes fewer misses. Keep "lru" for keys that are written once and read much later, such as login state. "volatile-lru" evicts only keys that have a TTL, and refuses writes when none is left. Choose it for packages that list the keys of their tags in sets',
+    help: 'Which keys are evicted when the cache is full. "lru" evicts the least recently used key. "s3fifo" prefers to keep keys that are read repeatedly, which usually causes fewer misses. Keep "lru" for keys that are written once and read much later, such as login state. "volatile-lru" evicts only keys that have a TTL, and refuses writes when none is left. Under every policy, sets and sorted sets are evicted last while they fit into half of the memory',
   }),
   'max-value': option({
     kind: size(optionRanges.maxBulkBytes),

@@ -89,7 +89,8 @@ export interface NodeOptions {
   /**
    * Determines which keys are evicted when the memory is full. `'lru'` evicts the least recently used key. `'s3fifo'`
    * prefers to keep keys that are read repeatedly, which usually causes fewer misses. `'volatile-lru'` evicts only keys
-   * that have a TTL, and refuses writes when none is left. Default: `'lru'`.
+   * that have a TTL, and refuses writes when none is left. Under every policy, sets and sorted sets are evicted last while they fit
+   * into half of the memory. Default: `'lru'`.
    */
   eviction?: 'lru' | 's3fifo' | 'volatile-lru';
   /** The password of the user `default`. Default: `''`, which means that no password is required. */

@@ -11,8 +11,7 @@ test.each(allKeysPolicies)(
       const client = await node.connect();
       const info = async () => String(await client.ask('INFO', 'stats'));
       const value = 'x'.repeat(100_000);
-      // S3-FIFO may spare a key that is smaller than the average.
-      const member = eviction === 'lru' ? 'member' : value.repeat(2);
+      const member = value.repeat(2);
       await client.ask('SADD', 'large', value.repeat(2));
       for (const key of ['small', 'deleted', 'expired']) await client.ask('SADD', key, member);
       await client.ask('DEL', 'deleted');
@@ -20,6 +19,9 @@ test.each(allKeysPolicies)(
       await client.ask('ZADD', 'sorted', '1', member);
       await client.ask('HSET', 'hash', 'field', member);
       for (let i = 0; i < 100; i++) await client.ask('SET', `key:${i}`, value);
+      assert.match(await info(), /evicted_sets:0\r\nevicted_sorted_sets:0\r\n/);
+      const { store } = node.inside;
+      while (store.count(0) > 0) store.evictOne();
       assert.match(await info(), /evicted_sets:2\r\nevicted_sorted_sets:1\r\n/);
       const metric = statisticsMetrics.find(({ name }) => name === 'nuthatch_node_evicted_sets_total');
       assert.deepEqual(metric?.read(node.inside), [

@@ -343,6 +343,20 @@ for (const policy of allKeysPolicies) {
     return [source, target];
   };
 
+  test(`a full target keeps the sets that arrive, but not the other keys (${policy})`, () => {
+    const [source, target] = startMove();
+    for (let i = 0; i < 4_000; i++) target.run(['SET', `more:${i}`, 'v'.repeat(1_000)]);
+    for (let i = 0; i < 1_000; i++)
+      source.run(
+        ['SADD', `tag:${i}`, 'a'.repeat(200)],
+        ['SADD', `tag:${i}`, 'b'.repeat(200)],
+        ['SET', `page:${i}`, 'v'.repeat(5_000)],
+      );
+    const count = (prefix: string): number => target.keys().filter((key) => key.startsWith(prefix)).length;
+    assert.deepEqual([count('tag:'), target.run(['SCARD', 'tag:0'])], [1_000, ':2\r\n']);
+    assert.ok(count('page:') < 100, `${count('page:')} pages`);
+  });
+
   test(`tags that several copies share do not push out the keys of a full target (${policy})`, () => {
     const [source, target] = startMove();
     for (let i = 0; i < 12_000; i++) {

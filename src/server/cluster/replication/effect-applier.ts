@@ -4,7 +4,7 @@
  */
 
 import { assert, type Block } from '../../../base/index.js';
-import { Collection, CollectionEditor } from '../../../collections/index.js';
+import { Collection, CollectionEditor, isSet, type Kind } from '../../../collections/index.js';
 import { COLLECTION, MOST_LOADED, type Ref, type Store, TAG } from '../../../store/index.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import type { RefusedWrites } from '../../observe/refused-writes.js';
@@ -121,25 +121,27 @@ export class EffectApplier {
     const hasExpiry = kind === EffectKind.ENTRY || kind === EffectKind.LIFETIMES;
     if (!store.mayEvict(hasExpiry ? expiry : store.expiry(ref)))
       return !store.staysFull() && this.#importChange(effect, hash, tags);
-    if (this.#fitsBesideOwnKeys(ref) && this.#importChange(effect, hash, tags)) return true;
+    if (this.#fitsBesideOwnKeys(ref, block) && this.#importChange(effect, hash, tags)) return true;
     this.#countEviction(block);
     // An earlier copy of the key would be stale.
     if (this.#peek(block) !== 0) this.#removeImported(block);
     return true;
   }
 
-  /** Estimates whether the current effect fits without evicting this shard's own keys. `ref` is the earlier copy, or 0. */
-  #fitsBesideOwnKeys(ref: Ref): boolean {
+  /** Estimates whether the current effect fits without evicting this shard's own keys, or within the share of the sets. `ref` is the earlier copy, or 0. */
+  #fitsBesideOwnKeys(ref: Ref, block: Block): boolean {
     const { store } = this.#node;
     const { kind, keyLength, valueLength, recordBytes } = this.#reader;
-    if (ref === 0) return store.hasRoomForCold(keyLength + valueLength);
+    const fitsAsSet = (bytes: number): boolean =>
+      isSet(this.#collectionKind(block)) && store.hasRoomForSet(bytes);
+    if (ref === 0) return store.hasRoomForCold(keyLength + valueLength) || fitsAsSet(keyLength + valueLength);
     if (kind === EffectKind.LIFETIMES) return true;
     // `recordBytes` includes the members that later pieces will bring.
     const length = store.valueLength(ref);
     const growth =
       kind === EffectKind.MEMBERS ? Math.max(valueLength, recordBytes - length) : valueLength - length;
     // The earlier copy is cold too, but its memory is not available.
-    return growth <= 0 || store.hasRoomForCold(store.entryBytes(ref) + growth);
+    return growth <= 0 || store.hasRoomForCold(store.entryBytes(ref) + growth) || fitsAsSet(growth);
   }
 
   /** Applies the current effect, and makes its key cold. Returns false if there is no room. */
@@ -201,16 +203,18 @@ export class EffectApplier {
   /** Counts the key of the current effect, for which there is no room. It must not have been removed yet. */
   #countEviction(block: Block): void {
     const { store, stats } = this.#node;
-    const { kind, type, valueAt, valueLength } = this.#reader;
     store.stats.evicted++;
-    if (kind === EffectKind.ENTRY) {
-      if (type === COLLECTION)
-        stats.countEviction(new Collection().openBlock(block, valueAt, valueLength).kind);
-      return;
-    }
+    stats.countEviction(this.#collectionKind(block));
+  }
+
+  /** Returns undefined unless the current effect stores or changes a collection. */
+  #collectionKind(block: Block): Kind | undefined {
+    const { store } = this.#node;
+    const { kind, type, valueAt, valueLength } = this.#reader;
+    if (kind === EffectKind.ENTRY)
+      return type === COLLECTION ? new Collection().openBlock(block, valueAt, valueLength).kind : undefined;
     const ref = this.#peek(block);
-    if (ref !== 0 && store.type(ref) === COLLECTION)
-      stats.countEviction(new Collection().open(store, ref).kind);
+    return ref !== 0 && store.type(ref) === COLLECTION ? new Collection().open(store, ref).kind : undefined;
   }
 
   /** Whether the key of the current effect is a tag in this store. */

@@ -123,8 +123,8 @@ test('the destination is complete even if making room for it evicts the source',
   const member = 'x'.repeat(400_000);
   for (const write of [`SMOVE from to ${member}`, 'SUNIONSTORE to from', 'SDIFFSTORE to from none']) {
     await withSender(SMALL, (send) => {
-      send(`SADD from a ${member}`, `SET filler ${'v'.repeat(1_300_000)}`);
-      assert.equal(send('DBSIZE'), ':2');
+      send(`SADD from a ${member}`, ...['b', 'c', 'd'].map((key) => `SADD ${key} ${'v'.repeat(430_000)}`));
+      assert.equal(send('DBSIZE'), ':4');
       // The source remains the least recently used key.
       assert.match(send('CLIENT NO-TOUCH ON', write), /^\+OK :[12]$/);
       assert.equal(send('EXISTS from', `SISMEMBER to ${member}`), ':0 :1');
