@@ -7,6 +7,7 @@
 //   ...                  ┘                    └ dist/commonjs/shared-*.js
 //   dist/**/*.d.ts ─────── copied ───────────── dist/commonjs/**/*.d.ts      those that the public types use
 //   pino, pino-pretty ──── esbuild, bundled ─── dist/commonjs/pino*.js       with licenses.txt
+//   @exodus/bytes ──────── esbuild, bundled ─── dist/commonjs/encoding.js
 //
 // esbuild can split shared code only out of ES modules, so the bundles are built as ES modules and then converted.
 // The script also writes dist/entries, where bundlers enter the package and find its ES modules.
@@ -30,6 +31,8 @@ const programs = {
 };
 /** Only the command's log imports these packages. They are bundled, so that users of the library need not install them. */
 const logPackages = ['pino', 'pino-pretty'];
+/** The command reads its files with this module. It is bundled too, because it exists only as an ES module. */
+const encodingModule = '@exodus/bytes/encoding-lite.js';
 
 /** Preserves each module's `import.meta.url`, which it uses to find neighboring files such as a worker's script. */
 const originalUrls = {
@@ -84,7 +87,8 @@ async function scripts() {
     const source = text
       .replaceAll(sharedImport, asConstants)
       .replaceAll(laterImport, 'Promise.resolve(require($1))')
-      .replaceAll(logImport, 'Promise.resolve(require("./$1.js"))');
+      .replaceAll(logImport, 'Promise.resolve(require("./$1.js"))')
+      .replaceAll(` from "${encodingModule}"`, ' from "./encoding.js"');
     if (source.includes(' from "./shared-'))
       throw new Error(`${path} has an import of a shared bundle that could not be converted to constants.`);
     const { code, map } = await transform(source, {
@@ -107,10 +111,10 @@ async function scripts() {
 }
 
 /** The log uses pino only to format lines, so it needs none of the files that pino's transports load into worker threads. */
-async function logBundles() {
+async function packageBundles() {
   const { outputFiles, metafile } = await build({
     absWorkingDir: root,
-    entryPoints: Object.fromEntries(logPackages.map((name) => [name, name])),
+    entryPoints: { ...Object.fromEntries(logPackages.map((name) => [name, name])), encoding: encodingModule },
     outdir: target,
     bundle: true,
     write: false,
@@ -199,7 +203,7 @@ function replaceFiles(directory, list) {
   }
 }
 
-const [copies, ...bundles] = await Promise.all([modules(), scripts(), logBundles()]);
+const [copies, ...bundles] = await Promise.all([modules(), scripts(), packageBundles()]);
 replaceFiles(entriesTarget, [...entries(), ...copies]);
 // package.json is written last, because setup.mjs uses its modification time to decide whether the bundles are current.
 replaceFiles(target, [...bundles.flat(), ...types(), ['package.json', '{ "type": "commonjs" }\n']]);

@@ -2,6 +2,7 @@ export { addressText, BUS_PORT_OFFSET, type HostPort, MAX_PORT, splitAddress } f
 export { assert, InvariantError } from './assert.js';
 export { Backoff, type BackoffShape, backoffMs, DoublingPauses } from './backoff.js';
 export { Block, byteString, copyBytes, equalBytes, isUint8Array, writeByteString } from './block.js';
+export { BoundedMap } from './bounded-map.js';
 export {
   BYTE_SIZE_FORMS,
   type ByteSize,

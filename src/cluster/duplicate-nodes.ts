@@ -9,6 +9,7 @@
  * Stopping is the only safe answer, since other nodes may have relied on either process. A copy that starts as the next
  * incarnation, while the first process is cut off from all other nodes, cannot be detected.
  */
+import { BoundedMap } from '../base/index.js';
 import { type Incarnation, lifeNumber, type NodeId, type NodeLife } from '../topology/index.js';
 import type { Outbox } from './step.js';
 
@@ -23,7 +24,7 @@ interface Heard {
 
 export class DuplicateNodeDetector {
   readonly #self: NodeLife;
-  readonly #heard = new Map<NodeId, Heard>();
+  readonly #heard = new BoundedMap<NodeId, Heard>(MAX_NODES);
   #other: Incarnation | undefined;
 
   constructor(self: NodeLife) {
@@ -60,8 +61,6 @@ export class DuplicateNodeDetector {
     const heard = this.#heard.get(node);
     const number = lifeNumber(incarnation);
     if (heard === undefined || number > heard.number) {
-      const [oldest] = this.#heard.keys();
-      if (heard === undefined && this.#heard.size >= MAX_NODES) this.#heard.delete(oldest as NodeId);
       this.#heard.set(node, { number, incarnation, isDuplicated: false });
     } else if (heard?.number === number && !heard.isDuplicated) {
       heard.isDuplicated = true;

@@ -4,6 +4,7 @@
  * Lines are counted by their kind, such as the peer that they are about. The period of a kind begins with its first
  * line, and the first line after that period begins the next one.
  */
+import { BoundedMap } from '../base/index.js';
 
 /** Beyond this number of kinds, the one whose period began first is forgotten. */
 const MAX_KINDS = 1_024;
@@ -26,7 +27,7 @@ interface Period {
 
 export class LogLimit {
   readonly #options: Required<LogLimitOptions>;
-  readonly #periods = new Map<string, Period>();
+  readonly #periods = new BoundedMap<string, Period>(MAX_KINDS);
 
   constructor({ periodMs = Number.POSITIVE_INFINITY, maxLines = 1, maxRepeats = 1 }: LogLimitOptions = {}) {
     this.#options = { periodMs, maxLines, maxRepeats };
@@ -52,9 +53,6 @@ export class LogLimit {
     const periods = this.#periods;
     const current = periods.get(kind);
     if (current !== undefined && nowMs - current.startMs < this.#options.periodMs) return current;
-    periods.delete(kind);
-    const [oldest] = periods.keys();
-    if (periods.size >= MAX_KINDS) periods.delete(oldest as string);
     const next: Period = { startMs: nowMs, lines: 0, repeats: new Map() };
     periods.set(kind, next);
     return next;

@@ -28,7 +28,8 @@ test('`nuthatch call` loads only the connection of the admin layer, and nothing 
     execFileSync(process.execPath, args, { encoding: 'utf8', stdio: 'pipe' }),
   );
   const sources: string[] = loaded
-    .filter((path) => path.startsWith(dirname(command)))
+    // The bundle of the text decoder has no source map.
+    .filter((path) => path.startsWith(dirname(command)) && !path.endsWith('encoding.js'))
     .flatMap((path) => JSON.parse(readFileSync(`${path}.map`, 'utf8')).sources);
   assert.ok(sources.some((path) => path.endsWith('admin/connection/node-connection.ts')));
   assert.deepEqual(

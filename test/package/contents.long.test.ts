@@ -109,7 +109,8 @@ test('every package that is bundled into the command has its license notice', ()
       [...read(path).matchAll(comment)].map(([, directory]) => directory),
     ),
   );
-  for (const name of ['pino', 'pino-pretty']) assert.ok(bundled.has(`node_modules/${name}`), name);
+  for (const name of ['pino', 'pino-pretty', '@exodus/bytes'])
+    assert.ok(bundled.has(`node_modules/${name}`), name);
   for (const directory of bundled) assertHasLicense('dist/commonjs/licenses.txt', directory);
 });
 

@@ -10,17 +10,17 @@
  *
  * Next.js creates further handlers for each request, but calls `resetRequestCache` on those at once, which counts as a use.
  */
+import { BoundedMap } from '../../base/index.js';
 
 /** Only the latest requests matter, because the question is whether any has begun since a given time. */
 const MAX_REMEMBERED = 256;
 
 export class JoinedRevalidations {
   /** The handlers of such requests that have done nothing yet, with the times of their creation. */
-  readonly #unused = new Map<object, number>();
+  readonly #unused = new BoundedMap<object, number>(MAX_REMEMBERED);
 
   created(handler: object, atMs: number): void {
     this.#unused.set(handler, atMs);
-    if (this.#unused.size > MAX_REMEMBERED) this.#unused.delete(this.#unused.keys().next().value as object);
   }
 
   used(handler: object): void {

@@ -3,6 +3,7 @@
  * request. Next.js does that by storing the old page again. The handler must not let that make an invalidated page, or one from
  * the build, fresh for all instances, so each process keeps its own pauses.
  */
+import { BoundedMap } from '../../base/index.js';
 import type { CacheControl, CachedValue, Value } from './page-types.js';
 import { timestamp } from './render-readings.js';
 
@@ -13,12 +14,10 @@ const MAX_PAUSES = 4_096;
 const STALE_PAGE: CacheControl = { revalidate: 1 };
 
 export class RenderPauses {
-  readonly #failedMs = new Map<string, number>();
+  readonly #failedMs = new BoundedMap<string, number>(MAX_PAUSES);
 
   failed(key: string): void {
-    this.#failedMs.delete(key);
     this.#failedMs.set(key, timestamp());
-    if (this.#failedMs.size > MAX_PAUSES) this.#failedMs.delete(this.#failedMs.keys().next().value as string);
   }
 
   succeeded(key: string): void {

@@ -1,5 +1,6 @@
 /** The handler for `cacheHandlers`, which stores the results of `'use cache'` functions. */
 import { buffer } from 'node:stream/consumers';
+import { BoundedMap } from '../../base/index.js';
 import { keyFor } from './entry-format.js';
 import type { Durations, EntryStore } from './entry-store.js';
 import { timestamp } from './render-readings.js';
@@ -46,7 +47,7 @@ export function createUseCacheMethods(store: EntryStore): UseCacheMethods {
    */
   const requestStarts = new WeakMap<string[], number>();
   /** The start of the oldest request that is about to compute the result for a key. */
-  const awaited = new Map<string, number>();
+  const awaited = new BoundedMap<string, number>(MAX_AWAITED);
 
   const write = async (cacheKey: string, pendingEntry: Promise<UseCacheEntry>): Promise<void> => {
     let entry: UseCacheEntry;
@@ -84,7 +85,6 @@ export function createUseCacheMethods(store: EntryStore): UseCacheMethods {
       if (startMs === nowMs) requestStarts.set(softTags, nowMs);
       const [stale, revalidate, expire] = found?.entry.seconds.map((value) => value ?? Infinity) ?? [];
       if (found === undefined || found.isStale || nowMs > found.entry.timestamp + revalidate * 1_000) {
-        if (awaited.size >= MAX_AWAITED) awaited.delete(awaited.keys().next().value as string);
         awaited.set(cacheKey, Math.min(startMs, awaited.get(cacheKey) ?? startMs));
       }
       if (found === undefined) return undefined;

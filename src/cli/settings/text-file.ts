@@ -1,5 +1,6 @@
 /** Reads text files in the encodings that editors use: UTF-8, or UTF-16 with a byte-order mark. The mark is removed. */
 import { readFileSync, statSync } from 'node:fs';
+import { legacyHookDecode } from '@exodus/bytes/encoding-lite.js';
 
 /** The character that replaces invalid UTF-8 bytes. It is harmless in a comment, but it changes a password. */
 export const WRONG_BYTE = '\ufffd';
@@ -14,11 +15,7 @@ export function readSettingsFile(path: string): Buffer {
 }
 
 export function readTextFile(path: string): string {
-  const bytes = readSettingsFile(path);
-  const [first, second] = bytes;
-  const encoding =
-    first === 0xff && second === 0xfe ? 'utf-16le' : first === 0xfe && second === 0xff ? 'utf-16be' : 'utf-8';
-  return new TextDecoder(encoding).decode(bytes);
+  return legacyHookDecode(readSettingsFile(path));
 }
 
 export function readPasswordFile(path: string): string {

@@ -1,3 +1,4 @@
+import { styleText } from 'node:util';
 import { escaped } from '../../admin/text/safe-text.js';
 
 export interface Paint {
@@ -10,14 +11,16 @@ export interface Paint {
 
 /** Returns functions that style a string. If `hasColor` is false, they return the string unchanged. */
 export function painter(hasColor: boolean): Paint {
-  const style = (on: number, off: number) => (text: string) =>
-    hasColor && text !== '' ? `\u001b[${on}m${text}\u001b[${off}m` : text;
+  // Node.js has `styleText` from version 20.12. Before that, the output has no colors.
+  const isStyled = hasColor && styleText !== undefined;
+  const style = (format: Parameters<typeof styleText>[0]) => (text: string) =>
+    isStyled && text !== '' ? styleText(format, text, { validateStream: false }) : text;
   return {
-    bold: style(1, 22),
-    dim: style(2, 22),
-    good: style(32, 39),
-    warn: style(33, 39),
-    bad: style(31, 39),
+    bold: style('bold'),
+    dim: style('dim'),
+    good: style('green'),
+    warn: style('yellow'),
+    bad: style('red'),
   };
 }
 
@@ -37,6 +40,17 @@ export function wrapped(text: string, columns: number, indent: string, first = '
     }
   }
   return [...lines, line].join('\n');
+}
+
+/** Returns one line for each row, with the cells padded to columns. The columns from `firstRightAligned` on are aligned to the right. */
+export function tableLines(
+  rows: readonly (readonly string[])[],
+  firstRightAligned = Number.POSITIVE_INFINITY,
+): string[] {
+  const widths = rows[0].map((_, at) => Math.max(...rows.map((row) => row[at].length)));
+  const padded = (cell: string, at: number): string =>
+    at < firstRightAligned ? cell.padEnd(widths[at]) : cell.padStart(widths[at]);
+  return rows.map((row) => row.map(padded).join('  ').trimEnd());
 }
 
 /** Shortens `text` to `width` characters, the last of which is an ellipsis. */

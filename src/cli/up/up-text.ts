@@ -26,7 +26,7 @@ import { readableBytes, readableCount } from '../../base/index.js';
 import { clockText, entryText } from '../cluster/ring-text.js';
 import { verdict } from '../cluster/status-text.js';
 import { type BannerRow, bannerRows, clusterClientRows } from '../start/client-examples.js';
-import { cut, type Paint, wrapped } from '../terminal/text-style.js';
+import { cut, type Paint, tableLines, wrapped } from '../terminal/text-style.js';
 import type { NodeRate } from './up-readings.js';
 
 const MAX_EVENTS = 5;
@@ -150,27 +150,21 @@ function tlsFlags(tls: UpTls | undefined): [redisCli: string, nuthatch: string] 
 /** The columns of the table, in order. If the terminal is too narrow, those with the highest rank are dropped first. */
 const ranks = { shard: 0, primary: 0, replicas: 0, keys: 1, 'ops/s': 2, memory: 3 } as const;
 type Column = keyof typeof ranks;
-const GAP = 2;
 
 function table({ summary, rates, pids }: UpFacts, width: number, paint: Paint): string[] {
   const rows = summary.shards.map((shard) => cells(shard, rates, pids));
-  let columns = Object.keys(ranks) as Column[];
-  const widthOf = (column: Column) => Math.max(column.length, ...rows.map((row) => row[column].length));
-  const total = () => columns.reduce((sum, column) => sum + widthOf(column) + GAP, -GAP);
-  for (let rank = 3; rank > 0 && total() > width; rank--)
-    columns = columns.filter((column) => ranks[column] < rank);
-  const lineOf = (row: Readonly<Record<Column, string>>) =>
-    columns
-      .map((column) =>
-        ranks[column] === 0 ? row[column].padEnd(widthOf(column)) : row[column].padStart(widthOf(column)),
-      )
-      .join(' '.repeat(GAP))
-      .trimEnd();
-  const head = Object.fromEntries(columns.map((column) => [column, column])) as Record<Column, string>;
+  const linesUpTo = (rank: number): string[] => {
+    const columns = (Object.keys(ranks) as Column[]).filter((column) => ranks[column] <= rank);
+    const lines = tableLines(
+      [columns, ...rows.map((row) => columns.map((column) => row[column]))],
+      columns.filter((column) => ranks[column] === 0).length,
+    );
+    return rank > 0 && lines[0].length > width ? linesUpTo(rank - 1) : lines;
+  };
+  const [head, ...lines] = linesUpTo(ranks.memory).map((line) => cut(line, width));
   return [
-    paint.dim(cut(lineOf(head), width)),
-    ...rows.map((row, i) => {
-      const line = cut(lineOf(row), width);
+    paint.dim(head),
+    ...lines.map((line, i) => {
       const writes = summary.shards[i]?.writes;
       return writes === 'yes' || writes === 'paused' ? line : paint.bad(line);
     }),

@@ -2,6 +2,7 @@
  * The proposals that wait at the leader, and the outcomes of earlier ones, so that a repeated proposal is applied once.
  */
 
+import { BoundedMap } from '../../base/index.js';
 import type { NodeId } from '../../topology/index.js';
 import type { RegisterContext, Step } from './consensus-context.js';
 import type { Outcome } from './messages.js';
@@ -29,7 +30,7 @@ interface Taken<V, C> {
 export class ProposalQueue<V, C, D, R> {
   readonly #context: RegisterContext<V, C, D>;
   readonly #proposals: OwnProposals<V, C, D, R>;
-  readonly #decided = new Map<string, Outcome>();
+  readonly #decided = new BoundedMap<string, Outcome>(MAX_DECIDED);
   #waiting: Waiting<C>[] = [];
 
   constructor(context: RegisterContext<V, C, D>, proposals: OwnProposals<V, C, D, R>) {
@@ -87,12 +88,6 @@ export class ProposalQueue<V, C, D, R> {
 
   decided(one: Waiting<C>, outcome: Outcome, step: Step<V, C, D, R>): void {
     this.#decided.set(keyOf(one), outcome);
-    if (this.#decided.size > MAX_DECIDED) {
-      for (const oldest of this.#decided.keys()) {
-        this.#decided.delete(oldest);
-        break;
-      }
-    }
     this.answer(one, outcome, step);
   }
 
