@@ -42,7 +42,7 @@ testRule(
     outbox.note = (_, event?: AgentEvent) => {
       if (event?.kind === 'node-too-old') reported.add(`${event.node} at ${event.address}`);
     };
-    for (const self of [nodeOf('n04', '1-9f3a01c2'), nodeOf('n05', '1-9f3a01c201')])
+    for (const self of [nodeOf('n04', '1-9f3a01c201'), nodeOf('n05', '1-9f3a01c202')])
       world.nodes.set(self.node, new TestAgent(world, self, undefined));
     world.run(10_000);
     assert.deepEqual(
@@ -137,27 +137,6 @@ test('a notice goes only to the other voters', () => {
     ['n02', 'n03'],
   );
 });
-
-testRule(
-  'too-old-node-counts',
-  'a node of the previous release can join, but an older one is only reported',
-  () => {
-    const world = new AgentWorld();
-    const { agent, outbox } = world.node('n01');
-    const reported = new Set<string>();
-    outbox.note = (_, event?: AgentEvent) => {
-      if (event?.kind === 'node-too-old') reported.add(`${event.node} at ${event.address}`);
-    };
-    for (const self of [nodeOf('n04', '1-9f3a01c2'), nodeOf('n05', '1-9f3a01c201')])
-      world.nodes.set(self.node, new TestAgent(world, self, undefined));
-    world.run(10_000);
-    assert.deepEqual(
-      agent.committed?.nodes.map(({ node }) => node),
-      ['n01', 'n02', 'n03', 'n05'],
-    );
-    assert.deepEqual([...reported], ['n04 at n04:1']);
-  },
-);
 
 testRule('reports-wait', 'a hand-over waits for no timer, even if its proposal overtakes the release', () => {
   const world = new AgentWorld();

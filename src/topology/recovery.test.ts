@@ -41,8 +41,6 @@ test('a recovery overtakes the lost cluster even if the clock is wrong, and an e
   assert.ok(isAfterRecovery(later, earlier + 100_000));
 });
 
-test('a recovery is refused without a data node, or if a lost node ran an older release', () => {
+test('a recovery is refused without a data node', () => {
   assert.match(JSON.stringify(recovered([{ ...nodes[0], holdsData: false }])), /only witnesses/);
-  const mixed = cluster(3, 1, nodes.with(5, { ...nodes[5], incarnation: '1-0000000a01' }));
-  assert.match(JSON.stringify(recovered(nodes.slice(0, 1), 0, mixed)), /older release/);
 });

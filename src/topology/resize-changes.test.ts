@@ -220,12 +220,3 @@ test('a step is refused if it is late, or is not part of the plan', () => {
       /has slots, or is planned/,
     );
 });
-
-test('nothing moves while a member runs an older release, and the refusal names it', () => {
-  const before = clusterOf(2);
-  const planned = commit(before, adding(before));
-  const node = { ...before.nodes[0], node: 'older', host: 'old-host', incarnation: '1-9f3a01c2' };
-  const withOlder = (topology: Topology) => commit(topology, { kind: 'node-joined', node, reason });
-  assert.match(refused(applyChange(withOlder(before), adding(before))), /upgrade old-host:6379/);
-  assert.match(refused(applyChange(withOlder(planned), moving(planned))), /upgrade old-host:6379/);
-});

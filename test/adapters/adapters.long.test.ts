@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, test, vi } from 'vitest';
 import { type Cache, type CacheOptions, createCache } from '#layers/client';
 import { type CacheManager, createCacheManager, createKeyvStore } from '#src/adapters/keyv/index.js';
 import { missingFramework } from '../harness/framework-project.js';
-import { buildRelease, missingRelease, RELEASES, TESTED_RELEASES } from '../harness/releases.js';
+import { buildRelease, missingRelease, TESTED_RELEASES } from '../harness/releases.js';
 import { installed, missingRedis } from '../harness/servers.js';
 import { skipFor } from '../harness/skip.js';
 import { clusterEngine, type ModelEngine, nodeEngine, redisEngine } from '../model/engines.js';
@@ -54,9 +54,7 @@ describe('the adapters', { concurrent: true, ...skipFor(missingRedis() || missin
     assert.equal(await runNode(project, ['-e', program]), 'loaded\n');
   });
 
-  for (const release of TESTED_RELEASES.filter(
-    (commit) => RELEASES.indexOf(commit) >= RELEASES.indexOf('c261b748'),
-  )) {
+  for (const release of TESTED_RELEASES) {
     test(
       `the adapters of ${release} and of this release never misread the values and Buffers of each other`,
       skipFor(missingRelease(release)),

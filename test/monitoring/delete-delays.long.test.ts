@@ -11,7 +11,6 @@ import { fetchPage } from '../harness/http-pages.js';
 import { infoField } from '../harness/node-info.js';
 import { freePort } from '../harness/ports.js';
 import { ProcessCluster } from '../harness/process-cluster.js';
-import { buildRelease, missingRelease } from '../harness/releases.js';
 import { nuthatch, withNode } from '../harness/run-nuthatch.js';
 import { skipFor } from '../harness/skip.js';
 import { LONG_WRITE_LEASE_MS } from '../harness/write-lease.js';
@@ -76,30 +75,25 @@ test('a standalone node names a killed process', skipFor(missingBrowser), async 
   });
 });
 
-test(
-  'a cluster names it too, even through a node of a release that reports no delays',
-  skipFor(missingBrowser || missingRelease('c5907260')),
-  async (t) => {
-    const cluster = new ProcessCluster();
-    t.onTestFinished(() => cluster.stop());
-    await cluster.addNodes(2);
-    await cluster.addNodes(1, await buildRelease('c5907260'));
-    const addresses = cluster.nodes.map(({ address }) => address);
-    const lease = ['--write-lease', `${LONG_WRITE_LEASE_MS}ms`];
-    const init = await nuthatch([
-      'cluster',
-      'init',
-      '--shards',
-      '3',
-      '--replicas',
-      '0',
-      ...lease,
-      ...addresses,
-    ]);
-    assert.equal(init.code, 0, init.stderr);
-    await cluster.healthy();
-    const [current, , released] = cluster.nodes;
-    await delayDeletes(t, cluster.urls[0], current.port);
-    await assertDoctorAndDashboard(t, released.port);
-  },
-);
+test('a cluster names it too, even through another node', skipFor(missingBrowser), async (t) => {
+  const cluster = new ProcessCluster();
+  t.onTestFinished(() => cluster.stop());
+  await cluster.addNodes(3);
+  const addresses = cluster.nodes.map(({ address }) => address);
+  const lease = ['--write-lease', `${LONG_WRITE_LEASE_MS}ms`];
+  const init = await nuthatch([
+    'cluster',
+    'init',
+    '--shards',
+    '3',
+    '--replicas',
+    '0',
+    ...lease,
+    ...addresses,
+  ]);
+  assert.equal(init.code, 0, init.stderr);
+  await cluster.healthy();
+  const [current, , other] = cluster.nodes;
+  await delayDeletes(t, cluster.urls[0], current.port);
+  await assertDoctorAndDashboard(t, other.port);
+});

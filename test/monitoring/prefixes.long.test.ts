@@ -7,9 +7,7 @@ import { withAclFile } from '#src/server/acl/acl.testkit.js';
 import { USERS } from '../deployment/machines.js';
 import { eventually, succeeds } from '../harness/eventually.js';
 import { ProcessCluster } from '../harness/process-cluster.js';
-import { buildRelease, missingRelease } from '../harness/releases.js';
 import { nuthatch, withNode } from '../harness/run-nuthatch.js';
-import { skipFor } from '../harness/skip.js';
 import { isFullRun } from '../harness/test-size.js';
 
 const SLOWLY = { intervalMs: 1000, timeoutMs: 120_000 };
@@ -48,8 +46,7 @@ test('the monitoring user learns which prefix floods a node', { timeout: 120_000
 );
 
 if (isFullRun)
-  test('a cluster counts each key once after a failover and a resize, and names its older nodes', {
-    ...skipFor(missingRelease('c5907260')),
+  test('a cluster counts each key once after a failover and a resize', {
     timeout: 600_000,
   }, async (t) => {
     const cluster = new ProcessCluster();
@@ -69,25 +66,23 @@ if (isFullRun)
       ['set:', 1],
     ] as const)
       truth.set(prefix, count * Number(/\d+/.exec(await run('call', 'MEMORY', 'USAGE', `${prefix}0`))));
-    const isAccurate = (gap: RegExp): Promise<void> =>
+    const isAccurate = (): Promise<void> =>
       eventually(
         async () => {
           const { rows, gaps }: PrefixTable = JSON.parse(await run('prefixes', '--json'));
           const estimateOf = (prefix: string): number => rows.find(({ name }) => name === prefix)?.bytes ?? 0;
           return (
-            gap.test(gaps.join()) &&
+            gaps.length === 0 &&
             [...truth].every(([prefix, bytes]) => Math.abs(estimateOf(prefix) - bytes) < bytes / 5)
           );
         },
         `the estimates are within a fifth of ${[...truth]}`,
         SLOWLY,
       );
-    await isAccurate(/^$/);
+    await isAccurate();
     assert.equal((await cluster.nodes[0].command('failover', '1')).code, 0);
-    await isAccurate(/^$/);
+    await isAccurate();
     await cluster.addNodes(2);
     await eventually(() => succeeds(cluster.resize('add-shard')), 'a shard is added', SLOWLY);
-    await isAccurate(/^$/);
-    await cluster.addNodes(1, await buildRelease('c5907260'));
-    await isAccurate(/whose release does not count by prefix/);
+    await isAccurate();
   });

@@ -7,10 +7,7 @@ import { test } from 'vitest';
 import type { Cache, CacheOptions, Outcome } from '#layers/client';
 import { ioredisLibrary, nodeRedisLibrary } from '../conformance/existing-clients.js';
 import { eventually } from '../harness/eventually.js';
-import { buildRelease, missingRelease } from '../harness/releases.js';
-import { start, startNuthatch } from '../harness/servers.js';
-import { skipFor } from '../harness/skip.js';
-import { isFullRun } from '../harness/test-size.js';
+import { startNuthatch } from '../harness/servers.js';
 import {
   call,
   describeOn,
@@ -20,9 +17,6 @@ import {
   urlOf,
   withoutPushes,
 } from './confirmed-hits.testkit.js';
-
-/** The last release whose nodes track keys only under a read lease. */
-const OLD_RELEASE = 'c5907260';
 
 /** @param prepare Returns the options that connect the cache to the server at this port. */
 function assertFallsBack(port: number, prepare: (scene: Scene) => Promise<CacheOptions>): Promise<void> {
@@ -215,17 +209,3 @@ for (const rule of ['-client|tracking', '-client|caching', '-lease.pushes']) {
     await assertFallsBack(node.port, async () => ({ url: urlOf(node.port, 'app:pw@') }));
   });
 }
-
-if (isFullRun)
-  test(`on a node of the release ${OLD_RELEASE}`, skipFor(missingRelease(OLD_RELEASE)), async (t) => {
-    const { program } = await buildRelease(OLD_RELEASE);
-    const node = await start('an old node', (port) => [
-      process.execPath,
-      program,
-      'start',
-      '--port',
-      `${port}`,
-    ]);
-    t.onTestFinished(() => node.stop());
-    await assertFallsBack(node.port, async () => ({ url: urlOf(node.port) }));
-  });

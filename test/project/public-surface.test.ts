@@ -16,6 +16,10 @@ test('all public names exist, and test/golden/public-surface.txt lists them', as
   const listed = readFileSync(join(checkout, 'test/golden/public-surface.txt'), 'utf8');
   const found = await publicSurface(checkout);
   const missing = listed.split('\n').filter((name) => !found.split('\n').includes(name));
-  assert.deepEqual(missing, [], 'programs may use these names: keep them working, marked @deprecated');
+  assert.deepEqual(
+    missing,
+    [],
+    'programs may use these names: keep them working, or add an upgrade step to the changelog',
+  );
   assert.equal(found, listed, 'there are new names: run node scripts/public-surface.mjs');
 });

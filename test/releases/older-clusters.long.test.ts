@@ -1,11 +1,11 @@
 /**
- * What holds for the clusters of all releases: the current library works with them, and current nodes open their data
- * directories. A current node does not form a cluster with nodes that are too old, and says what to do instead.
+ * Current nodes open the data directories of all earlier builds. The library and the nodes refuse a node that is too old, and say
+ * what to do instead.
  */
 
 import assert from 'node:assert/strict';
 import { beforeAll, describe, type TestContext, test, vi } from 'vitest';
-import { createCache } from '#layers/client';
+import { type ClientError, createCache } from '#layers/client';
 import { PREVIOUS_RELEASE } from '#layers/topology';
 import { readStatus } from '#src/admin/view/read-status.js';
 import { eventually, succeeds } from '../harness/eventually.js';
@@ -17,30 +17,34 @@ import { isFullRun, sized } from '../harness/test-size.js';
 
 vi.setConfig({ maxConcurrency: 2 });
 
-/** The newest release that lacks a feature of the previous one. */
-const TOO_OLD = 'b02eca97';
+/** The builds before the first release. Their data directories may still be in use. */
+const UNRELEASED = ['2c77fa8', 'b02eca97', 'c261b748', 'c5907260', 'cf564d47', '9f074c66'];
+const BUILDS = [...UNRELEASED, ...RELEASES];
+/** The newest build with a lower level than the previous release. */
+const TOO_OLD = 'c5907260';
 const POLL = { intervalMs: 500 };
 
-/** The releases that use a data directory before the current version does. */
+/** The builds that use a data directory before the current version does. */
 const histories = sized({
-  usual: [[RELEASES[0]]],
-  full: [...RELEASES.map((commit) => [commit]), [RELEASES[0], PREVIOUS_RELEASE]],
+  usual: [[BUILDS[0]]],
+  full: [...BUILDS.map((commit) => [commit]), [BUILDS[0], PREVIOUS_RELEASE]],
 });
 
 describe('older clusters', {
-  ...skipFor(RELEASES.map(missingRelease).find(Boolean) ?? false),
+  ...skipFor(BUILDS.map(missingRelease).find(Boolean) ?? false),
   concurrent: true,
 }, () => {
   const releases: Record<string, Release> = {};
   beforeAll(async () => {
-    for (const commit of isFullRun ? RELEASES : [...histories.flat(), TOO_OLD])
+    for (const commit of isFullRun ? BUILDS : [...histories.flat(), TOO_OLD])
       releases[commit] = await buildRelease(commit);
   });
 
   for (const [creator, ...later] of histories) {
     test(`the data directories of ${[creator, ...later].join(' and then ')} open whole`, async (t) => {
       const cluster = await clusterOf(t, releases[creator]);
-      await checkServes(cluster.urls, createCache);
+      await checkServes(cluster.urls, releases[creator].createCache);
+      if (UNRELEASED.includes(creator)) await checkRefuses(cluster.urls);
       const identities = await identitiesOf(cluster);
       for (const version of [...later.map((commit) => releases[commit]), {}]) {
         await Promise.all(cluster.nodes.map((node) => node.stop('SIGKILL')));
@@ -48,7 +52,7 @@ describe('older clusters', {
         await cluster.healthy();
       }
       assert.deepEqual(await identitiesOf(cluster), identities);
-      await checkServes(cluster.urls, releases[creator].createCache);
+      await checkServes(cluster.urls, createCache);
     });
   }
 
@@ -76,6 +80,7 @@ describe('older clusters', {
     const [current, , old] = cluster.nodes;
     assert.match(await reportsTooOld(current.port), new RegExp(`^Ignoring the node 127.0.0.1:${old.port},`));
     assert.equal((await statusOf(current.port)).members.length, 2);
+    await checkRefuses([`redis://127.0.0.1:${old.port}`, ...cluster.urls.slice(0, 1)]);
   });
 });
 
@@ -96,6 +101,18 @@ async function checkServes(nodes: string[], create: typeof createCache): Promise
     await eventually(stores, 'a value is stored', POLL);
     await cache.delete('k');
     assert.equal(await cache.getOrLoad('k', () => 'loaded'), 'loaded');
+  } finally {
+    await cache.close();
+  }
+}
+
+async function checkRefuses(nodes: string[]): Promise<void> {
+  const cache = createCache({ nodes, deadline: '10s' });
+  cache.on('cacheError', () => {});
+  try {
+    const isRefused = (error: ClientError): boolean =>
+      error.code === 'UNSUPPORTED_SERVER' && /too old\. Upgrade the node/.test(error.message);
+    await eventually(() => cache.ready().then(() => false, isRefused), 'the library names the remedy', POLL);
   } finally {
     await cache.close();
   }

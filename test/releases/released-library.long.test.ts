@@ -4,10 +4,9 @@
  */
 
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
-import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, test } from 'vitest';
 import { type Cache, createCache, type Serializer, structuredSerializer } from '#layers/client';
+import { PREVIOUS_RELEASE } from '#layers/topology';
 import { type NextCacheHandler, openHandler } from '#src/adapters/next/create-cache-handler.js';
 import { cachedCall, requestPage, revalidate } from '#src/adapters/next/next-world.testkit.js';
 import { shortLivedTag } from '#src/engines/keys/tag-names.pure.js';
@@ -28,11 +27,6 @@ import { skipFor } from '../harness/skip.js';
 import { isFullRun } from '../harness/test-size.js';
 
 const skip = RELEASES.map(missingRelease).find(Boolean) ?? false;
-/**
- * The first library has no tags, counters or `deleteByPrefix`, and its near cache holds no read leases. The second one has
- * no adapters, and its nodes cannot tag counters.
- */
-const [FIRST, SECOND] = RELEASES;
 /** There are enough of these keys for some of them to be in every step of a move. */
 const KEYS = Array.from({ length: 24 }, (_, i) => `key:${i}`);
 
@@ -61,7 +55,7 @@ beforeAll(async () => {
 const startNodeOf = (commit: string) =>
   start('nuthatch', (port) => [process.execPath, releases[commit].program, 'start', '--port', String(port)]);
 
-const pairings = TESTED_RELEASES.filter((commit) => commit !== FIRST).flatMap(
+const pairings = TESTED_RELEASES.flatMap(
   (commit) =>
     [
       [commit, 'a node', startNuthatch, skip],
@@ -115,9 +109,6 @@ for (const [commit, server, startServer, missing] of pairings) {
         await current[method](tag);
         await eventually(async () => (await released.get('k')) === undefined, method);
       }
-      // A release that does not know such tags must not store one.
-      if (RELEASES.indexOf(commit) < RELEASES.indexOf('c5907260'))
-        await assert.rejects(released.set('k', 1, { tags: [tag] }));
     });
 
     test('neither library serves a value with many tags after one of them is deleted', async (t) => {
@@ -130,8 +121,6 @@ for (const [commit, server, startServer, missing] of pairings) {
       const errors: string[] = [];
       current.on('cacheError', ({ error }) => errors.push(error.message));
       const tags = Array.from({ length: 500 }, (_, i) => `item:${i}`);
-      const isStored =
-        server !== 'a released node' || RELEASES.indexOf(commit) >= RELEASES.indexOf('9f074c66');
       for (const deleter of [released, current]) {
         await assert.rejects(
           current.getOrLoad('failed', () => assert.fail('down'), { tags, errorTtl: 0 }),
@@ -139,15 +128,12 @@ for (const [commit, server, startServer, missing] of pairings) {
         );
         assert.equal(await current.getOrLoad('list', () => 1, { tags }), 1);
         await current.settled();
-        for (const _times of [1, 2]) assert.equal(await released.get('list'), isStored ? 1 : undefined);
+        for (const _times of [1, 2]) assert.equal(await released.get('list'), 1);
         await deleter.deleteByTag('item:499');
         assert.equal(await current.get('list'), undefined);
         await eventually(async () => (await released.get('list')) === undefined, 'the near cache drops it');
       }
-      assert.deepEqual(
-        errors.map((message) => /earlier version accepts only 32/.test(message)),
-        isStored ? [] : [true, true],
-      );
+      assert.deepEqual(errors, []);
       assert.equal(await released.getOrLoad('failed', () => 'free', { waitTimeout: '1m' }), 'free');
     });
 
@@ -174,30 +160,28 @@ for (const [commit, server, startServer, missing] of pairings) {
       assert.deepEqual([await source(), await source()], ['rendered', 'fresh']);
     });
 
-    if (commit !== SECOND) {
-      test('the Next.js handlers of both versions share pages, cached functions and tags', async (t) => {
-        const options = {
-          url: `redis://127.0.0.1:${running.port}`,
-          prefix: 'next:',
-          deadline: '10s',
-        } as const;
-        const released = await releases[commit].load<{ openHandler: typeof openHandler }>(
-          'adapters/next/create-cache-handler.js',
-        );
-        const handlers = [released.openHandler(options), openHandler(options)];
-        t.onTestFinished(async () => {
-          await Promise.all(handlers.map(({ cache }) => cache.close()));
-        });
-        for (const [i, request] of [requestPage, cachedCall, requestPage, cachedCall].entries()) {
-          const [writer, reader] = i < 2 ? handlers : handlers.toReversed();
-          const read = async (handler: NextCacheHandler, content: string) =>
-            (await request(handler, `key-${i}`, [`tag-${i}`], () => content)).text;
-          assert.deepEqual([await read(writer, 'old'), await read(reader, 'unused')], ['old', 'old']);
-          await revalidate(reader, `tag-${i}`);
-          assert.equal(await read(writer, 'new'), 'new');
-        }
+    test('the Next.js handlers of both versions share pages, cached functions and tags', async (t) => {
+      const options = {
+        url: `redis://127.0.0.1:${running.port}`,
+        prefix: 'next:',
+        deadline: '10s',
+      } as const;
+      const released = await releases[commit].load<{ openHandler: typeof openHandler }>(
+        'adapters/next/create-cache-handler.js',
+      );
+      const handlers = [released.openHandler(options), openHandler(options)];
+      t.onTestFinished(async () => {
+        await Promise.all(handlers.map(({ cache }) => cache.close()));
       });
-    }
+      for (const [i, request] of [requestPage, cachedCall, requestPage, cachedCall].entries()) {
+        const [writer, reader] = i < 2 ? handlers : handlers.toReversed();
+        const read = async (handler: NextCacheHandler, content: string) =>
+          (await request(handler, `key-${i}`, [`tag-${i}`], () => content)).text;
+        assert.deepEqual([await read(writer, 'old'), await read(reader, 'unused')], ['old', 'old']);
+        await revalidate(reader, `tag-${i}`);
+        assert.equal(await read(writer, 'new'), 'new');
+      }
+    });
 
     for (const [name, serializer] of Object.entries(serializers)) {
       test(`both libraries share values, tags and counters with ${name}`, async (t) => {
@@ -215,7 +199,7 @@ for (const [commit, server, startServer, missing] of pairings) {
   });
 }
 
-if (isFullRun) {
+if (isFullRun)
   test(
     'the released library works as a user who may not run INFO, and has only its own keys',
     skipFor(skip),
@@ -227,67 +211,12 @@ if (isFullRun) {
         prefix: 'shop:',
         deadline: '10s',
       } as const;
-      const [released, current] = [releases[SECOND].createCache(options), createCache(options)];
+      const [released, current] = [releases[PREVIOUS_RELEASE].createCache(options), createCache(options)];
       t.onTestFinished(() => Promise.all([released.close(), current.close()]).then(() => node.stop()));
       await checkSharing(released, current, 'a');
       await checkSharing(current, released, 'b');
     },
   );
-
-  test(
-    'a node refuses the scripts of the released library, which then names the remedy',
-    skipFor(skip),
-    async (t) => {
-      const node = await startNuthatch();
-      const redis = new Redis(node.port);
-      const cache = releases[SECOND].createCache({ redis, deadline: '10s' });
-      t.onTestFinished(async () => {
-        await cache.close();
-        redis.disconnect();
-        await node.stop();
-      });
-      const errors: Error[] = [];
-      cache.on('cacheError', ({ error }) => errors.push(error));
-      await cache.ready();
-      assert.equal(await cache.getOrLoad('k', () => 'loaded', { tags: ['red'] }), 'loaded');
-      assert.match(errors[0].message, /give createCache its URL/);
-      for (const write of [
-        () => cache.set('k', 1),
-        () => cache.increment('n'),
-        () => cache.deleteByTag('red'),
-      ])
-        await assert.rejects(write());
-      assert.equal(await redis.dbsize(), 0);
-    },
-  );
-
-  test('a warning says that a released node cannot tag a counter', skipFor(skip), async (t) => {
-    const node = await startNodeOf(SECOND);
-    const cache = createCache({ url: `redis://127.0.0.1:${node.port}`, deadline: '10s', tags: ['t'] });
-    t.onTestFinished(() => cache.close().then(() => node.stop()));
-    const warned = once(process, 'warning');
-    assert.equal(await cache.increment('count'), 1);
-    assert.equal((await warned)[0].code, 'NUTHATCH_COUNTER_WITHOUT_TAGS');
-  });
-
-  test(
-    'on a released node, a tag drops every near value whose tags are unknown',
-    skipFor(skip),
-    async (t) => {
-      const node = await startNodeOf(SECOND);
-      const options = { url: `redis://127.0.0.1:${node.port}`, deadline: '10s' } as const;
-      const [cache, other] = [createCache({ ...options, near: { maxBytes: '1mb' } }), createCache(options)];
-      t.onTestFinished(() => Promise.all([cache.close(), other.close()]).then(() => node.stop()));
-      await other.set('k', 1, { tags: ['t'] });
-      await eventually(
-        async () => (await cache.get('k')) === 1 && cache.stats().nearHits > 0,
-        'the value is in the near cache',
-      );
-      await other.deleteByTag('t');
-      assert.equal(await cache.get('k'), undefined);
-    },
-  );
-}
 
 async function checkSharing(first: Cache, second: Cache, tag: string): Promise<void> {
   await first.set('set', { n: 1 });
@@ -322,7 +251,7 @@ if (isFullRun)
       await cluster.addNodes(2);
 
       for (const [version, library] of Object.entries({ ...releases, 'this version': { createCache } })) {
-        for (const [name, check] of Object.entries(version === FIRST ? basicChecks : allChecks)) {
+        for (const [name, check] of Object.entries(checks)) {
           // The deadlines are long, so that a busy machine causes no misses.
           const options = {
             nodes,
@@ -330,7 +259,7 @@ if (isFullRun)
             deadline: '20s',
             invalidationDeadline: '20s',
           } as const;
-          const near = version !== FIRST && { maxBytes: '1mb' as const };
+          const near = { maxBytes: '1mb' as const };
           const writer = library.createCache({ ...options, ...asOwnProcess(), near: false });
           const reader = library.createCache({ ...options, ...asOwnProcess(), near });
           caches.push(writer, reader);
@@ -349,7 +278,7 @@ if (isFullRun)
 /** One round of a check. The writer and the reader have their own connections and their own idea of the topology. */
 type Check = (writer: Cache, reader: Cache, round: number) => Promise<void>;
 
-const basicChecks: Readonly<Record<string, Check>> = {
+const checks: Readonly<Record<string, Check>> = {
   async 'keys that are written once'(writer, reader, round) {
     if (round === 1) await forAllKeys((key) => writer.set(key, key, { ttl: '1h' }));
     assert.deepEqual(await reader.getMany(KEYS), KEYS);
@@ -360,10 +289,6 @@ const basicChecks: Readonly<Record<string, Check>> = {
   },
   delete: invalidation((writer) => forAllKeys((key) => writer.delete(key))),
   clear: invalidation((writer) => writer.clear()),
-};
-
-const allChecks: Readonly<Record<string, Check>> = {
-  ...basicChecks,
   deleteByPrefix: invalidation((writer) => writer.deleteByPrefix('key:')),
   deleteByTag: invalidation((writer) => writer.deleteByTag('tag'), { tags: ['tag'] }),
   async increment(writer, _reader, round) {

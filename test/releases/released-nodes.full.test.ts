@@ -11,9 +11,6 @@ import { buildRelease, missingRelease, RELEASES, type Release } from '../harness
 import { Command, nuthatch } from '../harness/run-nuthatch.js';
 import { skipFor } from '../harness/skip.js';
 
-/** The dashboard of c261b748 parses the sentences of the timeline. Later ones read its events. */
-const SENTENCE_READER = 'c261b748';
-
 for (const commit of RELEASES) {
   const options = skipFor(missingRelease(commit));
 
@@ -35,9 +32,9 @@ test(
 );
 
 test(
-  `current nodes are explained in the same words, also by the dashboard of ${SENTENCE_READER}`,
-  skipFor(missingRelease(SENTENCE_READER)),
-  async (t) => checkExplanations(t, { secondDashboard: await buildRelease(SENTENCE_READER) }),
+  `current nodes are explained in the same words, also by the dashboard of ${PREVIOUS_RELEASE}`,
+  skipFor(missingRelease(PREVIOUS_RELEASE)),
+  async (t) => checkExplanations(t, { secondDashboard: await buildRelease(PREVIOUS_RELEASE) }),
 );
 
 async function checkExplanations(
@@ -56,8 +53,10 @@ async function checkExplanations(
   };
   const viewers = [await watch()];
   if (releases.secondDashboard !== undefined) viewers.push(await watch(releases.secondDashboard));
-  const shows = (sentence: string, by = viewers) =>
-    Promise.all(by.map((one) => one.until(({ events }) => events.some(({ text }) => text === sentence))));
+  const shows = (sentence: string) =>
+    Promise.all(
+      viewers.map((one) => one.until(({ events }) => events.some(({ text }) => text === sentence))),
+    );
   const showsHealth = () =>
     Promise.all(viewers.map((one) => one.until(({ health }) => health.title === 'Healthy')));
   const [{ layout }] = await showsHealth();
@@ -91,6 +90,5 @@ async function checkExplanations(
   await shows(`${b.address} restarted and rejoined the cluster.`);
   const stopping = copy(2, 'replica');
   await stopping.process.stop('SIGTERM');
-  // The released dashboard has no sentence for a planned shutdown, whichever nodes it watches.
-  await shows(`${stopping.address} stopped replicating shard 2 to shut down.`, viewers.slice(0, 1));
+  await shows(`${stopping.address} stopped replicating shard 2 to shut down.`);
 }

@@ -30,11 +30,6 @@ const ENTRIES = [
   ...['client/index', 'lru/index', 'metrics/index', 'server/server', 'testing/index'],
   ...['adapters/keyv/index', 'adapters/nestjs/index', 'adapters/next/index', 'postgres/index'],
 ];
-/** Maps the entries of a release that have been renamed since to their current paths. */
-const RENAMED: Readonly<Record<string, string>> = {
-  'node/server': 'server/server',
-  'adapters/postgres/index': 'postgres/index',
-};
 /** The types whose values applications create. The library creates the others, so those may gain required members. */
 const INPUT_TYPES = /(Options|Behavior|Client|Serializer|Source)$/;
 
@@ -42,12 +37,13 @@ const INPUT_TYPES = /(Options|Behavior|Client|Serializer|Source)$/;
 const ACCEPTED: readonly (readonly [RegExp, string])[] = [
   // Classes with private or protected members are compatible only with themselves, never with another version.
   [/^ *#private;\n|\bprotected /gm, ''],
+  // A release may remove what the previous one has marked as deprecated.
+  [/^export \{[^}]*\} from '\.\/deprecated\/.*\n/gm, ''],
+  [/(interface NearStats \{[^}]*?) *readonly staleHits: number;\n/g, '$1'],
   // These members have internal types, which no module exports.
   [/(\bclass Cache\b[\s\S]*?constructor)\([\s\S]*?\);/g, '$1(...args: any[]);'],
   [/\b(store|leases|news|feedServers)(\??): (?:Store|LoadLeases|NewsServers|FeedServers);/g, '$1$2: any;'],
-  [/\bpendingTags\?: PendingTags \| undefined;/g, 'pendingTags?: any;'],
   [/\b(join|leave|changed)\((client|by): MemoryClient/g, '$1($2: any'],
-  [/(function redisEngineOver\(.*\)): RedisEngine;/g, "$1: import('./engine.js').Engine;"],
   // Only the library creates caches, so an option that takes one always receives a cache of the same version.
   [/\breadonly cache: Cache;/g, 'readonly cache: any;'],
   // There may be new forms of durations, which a loader can also read back from `ctx.ttl`.
@@ -100,7 +96,7 @@ for (const commit of TESTED_RELEASES) {
       mkdirSync(sources);
       const archive = execFileSync('git', ['archive', commit, 'src'], { cwd: checkout, maxBuffer: 2 ** 28 });
       execFileSync('tar', ['-x', '-C', sources], { input: archive });
-      const declared = declare(join(sources, 'src'), commit, [...ENTRIES, ...Object.keys(RENAMED)]);
+      const declared = declare(join(sources, 'src'), commit, ENTRIES);
       const checks = declared.flatMap((entry, index) => checksOf(commit, entry, index));
       assert.ok(checks.length > 100, 'the exports were found');
       const lines = [...PRELUDE.split('\n'), ...checks];
@@ -155,7 +151,7 @@ function checksOf(commit: string, entry: string, index: number): string[] {
   const [old, current] = [`Old${index}`, `New${index}`];
   const checks = [
     `import type * as ${old} from './${commit}/${entry}.js';`,
-    `import type * as ${current} from './current/${RENAMED[entry] ?? entry}.js';`,
+    `import type * as ${current} from './current/${entry}.js';`,
   ];
   for (const { name, kind, parameters } of exportsOf(join(folder, commit), entry)) {
     if (kind !== 'interface' && kind !== 'type') {

@@ -66,7 +66,6 @@ for (const commit of sized({ usual: COMPATIBLE.slice(-1), full: COMPATIBLE }))
         Promise.all(taggedKeys.map((key) => auditor.set(key, key, { ttl: '15m', tags: [key, 'rows'] })));
       await keepTaggedKeys();
       const keptKeys = [...KEPT_KEYS, ...taggedKeys];
-      // Only a current primary stores these values, but a released replica can take them over.
       const lists = KEPT_KEYS.slice(0, 10).map((key) => `list-${key}`);
       const manyTags = Array.from({ length: 500 }, (_, i) => `item:${i}`);
       const writer = createCache({ nodes: cluster.urls, deadline: '10s' });
@@ -92,24 +91,15 @@ for (const commit of sized({ usual: COMPATIBLE.slice(-1), full: COMPATIBLE }))
       }
       const doctor = await cluster.nodes[1].command('doctor');
       assert.ok(
-        doctor.stdout.replaceAll(/\s+/g, ' ').includes(`:${cluster.nodes[0].port} runs an earlier build`),
+        new RegExp(`different versions of Nuthatch: .*\\(127.0.0.1:${cluster.nodes[0].port}\\)`).test(
+          doctor.stdout.replaceAll(/\s+/g, ' '),
+        ),
         `the doctor names the node that is left: ${doctor.stdout}`,
       );
       await cluster.addNodes(2);
       // The slots move while one node still runs the earlier release.
       const { code, stdout, stderr } = await cluster.nodes[0].command('add-shard');
       assert.equal(code, 0, stdout + stderr);
-      if (commit === 'c5907260') {
-        assert.match(
-          stdout.replaceAll(/\s+/g, ' '),
-          /values with tags, which are dropped because \S+ runs an older release/,
-        );
-        assert.ok(
-          (await auditor.getMany(taggedKeys)).includes(undefined),
-          'the moved values with tags are dropped',
-        );
-        await keepTaggedKeys();
-      }
       await check();
 
       for (const node of sized({ usual: cluster.nodes.slice(1, 2), full: cluster.nodes })) {

@@ -252,8 +252,8 @@ export class World<M, D, F> {
     host.lifeNumber = ++this.#lives;
     host.isUp = true;
     host.clocks.begin(this.nowUs, chance(host.random, 0.5));
-    // Hosts derive random numbers from their incarnation. Its protocol level is fixed, so that recorded seeds stay valid.
-    const incarnation = `${newIncarnation(host.starts, host.random.uint32()).slice(0, -2)}02`;
+    // Hosts derive random numbers from their incarnation. Its level is fixed, so that recorded seeds stay valid, and nodes announce their own.
+    const incarnation = `${newIncarnation(host.starts, host.random.uint32()).slice(0, -2)}01`;
     if (contents.kind !== 'damaged' && contents.hasTornWrite) this.#observers.count('disk/torn-seen');
     if (this.#observers.traces('start')) {
       this.#observers.trace(this.nowUs, host.id, 'start', `life ${incarnation}, disk ${contents.kind}`);

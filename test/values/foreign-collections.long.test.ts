@@ -4,15 +4,11 @@ import { afterAll, beforeAll, describe, test } from 'vitest';
 import { type Cache, type CacheBehavior, createCache, type ReplyFailure } from '#layers/client';
 import { RawConnection } from '../harness/connection.js';
 import { eventually } from '../harness/eventually.js';
-import { buildRelease, missingRelease } from '../harness/releases.js';
 import { missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
 import { skipFor } from '../harness/skip.js';
-import { isFullRun } from '../harness/test-size.js';
 
 type Call = (cache: Cache) => Promise<unknown>;
 
-/** The last release whose nodes had only strings. */
-const RELEASE = 'c5907260';
 const TAG_KEY = '\0tag:t';
 const BARRIER_KEY = '\0tag\0tag:\0barriers';
 const tagged = { tags: ['t'] };
@@ -97,13 +93,6 @@ describe('a collection under a key of the cache', skipFor(missingRedis()), () =>
     compare(createCache, { near: false }));
 
   test('the outcomes are also the same with a near cache', () => compare(createCache, { near }));
-
-  if (isFullRun)
-    test(
-      `the outcomes are also the same with the library of ${RELEASE}`,
-      skipFor(missingRelease(RELEASE)),
-      async () => compare((await buildRelease(RELEASE)).createCache, {}),
-    );
 
   /** Asserts that `body` has this result on the node and on Redis, with and without a near cache. */
   async function expectOnBoth<T>(

@@ -1,11 +1,12 @@
 import assert from 'node:assert/strict';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { test, vi } from 'vitest';
+import { AdapterApi } from '../../client/adapter-api.js';
 import { CacheWorld, watch } from '../../client/cache-world.testkit.js';
 import { Cache, ClientError, createCache } from '../../client/index.js';
 import { entrySerializer } from './entry-format.js';
 import { EntryStore } from './entry-store.js';
-import { TagRecords } from './tag-records.js';
+import { EVERYTHING, type Reading, TagRecords } from './tag-records.js';
 
 test('waits at most 100 ms for another instance, and at most half of the deadline', async (t) => {
   const cache = createCache({ memory: { maxBytes: '1mb' }, serializer: entrySerializer });
@@ -29,6 +30,24 @@ test('knows of an invalidation since the build although another call has missed 
   assert.equal(await store.read('page', []), 'missing');
   assert.equal(await store.isInvalidatedSince(0, ['price']), true);
   assert.equal(await store.isInvalidatedSince(0, ['other']), false);
+});
+
+test('a lost clock expires no entry, but an invalidation of everything does', async (t) => {
+  const cache = createCache({ memory: { maxBytes: '1mb' }, serializer: entrySerializer });
+  t.onTestFinished(() => cache.close());
+  const api = new AdapterApi(cache);
+  const [records, calls] = [new TagRecords(api), api.watchCalls()];
+  const now = async (): Promise<Reading> => (await records.now()) as Reading;
+  const stored = async (tag: string): Promise<Reading> =>
+    (await records.checkRender(calls, await now(), [tag], await now())).reading;
+  const [kept, changed] = [await stored('kept'), await stored('changed')];
+  await records.invalidate(calls, 'changed', 0);
+  await cache.delete('clock');
+  assert.notEqual((await now()).era, kept.era);
+  assert.equal(await records.check(calls, kept, ['kept'], await now()), 'fresh');
+  assert.equal(await records.check(calls, changed, ['changed'], await now()), 'expired');
+  await records.invalidate(calls, EVERYTHING, 0);
+  assert.equal(await records.check(calls, kept, ['kept'], await now()), 'expired');
 });
 
 /** Creates a store with a deadline of 200 ms. Every request for a key that ends with one of `failing` fails. */

@@ -12,11 +12,10 @@
  *
  * An entry is valid if none of its tags' records is newer than the entry. Whoever finds a record missing creates it with
  * the current reading. A record that was evicted is therefore the same as one that was invalidated, and a tag that is seen
- * for the first time invalidates nothing unless the clock has advanced. A clock that was lost starts a new era, in which
- * no older entry is valid.
+ * for the first time invalidates nothing unless the clock has advanced. A clock that was lost starts a new era.
  *
  * A Redis that is full and does not evict can only delete. An invalidation then loses the clock, and no new one can be stored.
- * A process that has seen this happen also accepts the entries of earlier eras, as long as their records still exist. That is
+ * The entries of earlier eras therefore stay valid, as long as their records still exist. That is
  * safe because a record only exists until its tag is invalidated, and is never created again in an era that has ended. Records
  * are therefore kept when the era changes, and each entry lists the earlier eras from which its records come.
  *
@@ -77,8 +76,6 @@ export class TagRecords {
     | undefined;
   /** True if the last reading was `'full'`. */
   #isFull = false;
-  /** Earlier releases delete the clock to expire all entries, so a lost clock means that unless the server has been full. */
-  #hasBeenFull = false;
 
   constructor(api: AdapterApi) {
     this.#api = api;
@@ -107,7 +104,7 @@ export class TagRecords {
     clock: ClockState,
   ): Validity | Promise<Validity> {
     if (clock === 'full' || reading.era !== clock.era)
-      return this.#hasBeenFull ? this.#checkRecords(calls, reading, [...tags, EVERYTHING], clock) : 'expired';
+      return this.#checkRecords(calls, reading, [...tags, EVERYTHING], clock);
     const records = this.#recordsAt(clock);
     const isFresh = tags.every((tag) => (records.get(tag)?.tick ?? Number.POSITIVE_INFINITY) <= reading.tick);
     return isFresh ? 'fresh' : this.#checkRecords(calls, reading, tags, clock);
@@ -181,7 +178,6 @@ export class TagRecords {
       }
     }
     this.#isFull = true;
-    this.#hasBeenFull = true;
     return 'full';
   }
 

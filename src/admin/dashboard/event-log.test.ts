@@ -44,8 +44,6 @@ test('a failover lasts from the loss of the old primary until the new one has it
   const silence = { fromMs: AT_MS - 1800, isExact: true };
   const notes = [proposal('promote'), lease];
   assert.deepEqual(sentencesOf(promoted, notes, silence), [`${start} in 1.9 s.`]);
-  const unnamed = note(-10, { kind: 'proposal', change: 'promote' });
-  assert.deepEqual(sentencesOf(promoted, [unnamed, lease], silence), [`${start} in 1.9 s.`]);
   assert.deepEqual(sentencesOf(promoted, notes, { ...silence, isExact: false }), [`${start} in about 2 s.`]);
   assert.deepEqual(sentencesOf(promoted, notes), [`${start}.`]);
   assert.deepEqual(sentencesOf(promoted, notes, { fromMs: 0, untilMs: 1000, isExact: true }), [`${start}.`]);

@@ -71,11 +71,3 @@ test('the hit ratio of the last minute includes near caches, and ends a minute a
   assert.notEqual(lastMinuteAfter(65, infoAt).hitRatio, null);
   assert.deepEqual(lastMinuteAfter(75, infoAt), { hitRatio: null, nearRatio: null });
 });
-
-test('the reads of an older node, which does not count by prefix, are averaged by the dashboard', () => {
-  // Hits and misses take turns.
-  const infoAt = (second: number) =>
-    `keyspace_hits:${(second + 1) >> 1}\r\nkeyspace_misses:${second >> 1}\r\n`;
-  const { hitRatio } = lastMinuteAfter(120, infoAt);
-  assert.ok(Math.abs(Number(hitRatio) - 0.5) < 0.01, `${hitRatio}`);
-});

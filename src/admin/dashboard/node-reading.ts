@@ -31,7 +31,7 @@ interface Counters {
   readonly operations: number;
   readonly hits: number;
   readonly misses: number;
-  /** The reads that clients have served from their near caches. Older nodes do not count them. */
+  /** The reads that clients have served from their near caches. */
   readonly nearHits: number;
   readonly evictions: number;
 }

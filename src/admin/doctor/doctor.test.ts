@@ -168,7 +168,7 @@ describe('the doctor', () => {
       timeline: [{ atMs: 1, text: '', event }],
     };
     const advice =
-      /10.0.0.2:6379 is too old .* Restart no other node .* Run the build c5907260 on 10.0.0.6:6379/;
+      /10.0.0.2:6379 is too old .* Restart no other node .* Run the build e1778740 on 10.0.0.6:6379/;
     const alone = viewOf(undefined, nodes, { says: { 6: ignoring } });
     assert.match(adviceOn(alone, 'no-majority-since-start'), advice);
     const members = wellStatus(nodes[0], topology).members.slice(0, 5);

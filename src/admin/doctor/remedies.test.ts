@@ -86,7 +86,7 @@ test('the advice for a shard depends on whether a node is free', () => {
   );
 });
 
-test('a recovery is neither advised nor begun if it cannot work or may be unsafe', () => {
+test('a recovery is not begun if it may be unsafe', () => {
   const refusalOf = (view: ClusterView, isConfirmed = true) => {
     const plan = planRecovery(view, { isConfirmed });
     return isRefusal(plan) ? plan.refused : undefined;
@@ -97,7 +97,4 @@ test('a recovery is neither advised nor begun if it cannot work or may be unsafe
   const paused = view.nodes.with(0, { ...view.nodes[0], problemKind: 'no-answer' });
   const asking = viewWith(three, { says: { 3: { role: 'asking' } } }).nodes[2];
   assert.equal(refusalOf({ ...view, nodes: paused.with(2, asking) }), 'not-stopped');
-  const older = { ...three, nodes: three.nodes.map((node) => ({ ...node, incarnation: '1-0000000a01' })) };
-  assert.match(remedyOf(viewWith(older, { away: [1, 2] }), 'no-majority'), /delete meta\//);
-  assert.equal(refusalOf(viewWith(older, { away: [1, 2] })), 'recovery-unsupported');
 });

@@ -8,11 +8,11 @@ const nodes = nodesNamed(3);
 const topology = topologyOf({ shards: 1, replicas: 2, nodes });
 const idle = { hasSwappedSecrets: false, connections: 4, plainConnections: 0, secondarySecretConnections: 0 };
 
-/** An undefined part stands for a node of an older release, and a missing one for a node that does not answer. */
-function found(...parts: readonly (Partial<BusStatus> | undefined)[]): string {
+/** A missing part stands for a node that does not answer. */
+function found(...parts: readonly Partial<BusStatus>[]): string {
   const says = parts.map((part, i) => [
     i + 1,
-    part && { bus: { ...idle, tls: 'off', hasSecondarySecret: false, ...part } },
+    { bus: { ...idle, tls: 'off', hasSecondarySecret: false, ...part } },
   ]);
   const view = viewOf(topology, nodes, { says: Object.fromEntries(says), away: parts.length < 3 ? [3] : [] });
   return rotationRisks(view.nodes)
@@ -23,8 +23,8 @@ function found(...parts: readonly (Partial<BusStatus> | undefined)[]): string {
 test('the doctor names the pass of a change of the secret, and the nodes that are behind', () => {
   const first = { hasSecondarySecret: true };
   const second = { ...first, hasSwappedSecrets: true };
-  assert.equal(found({}, {}, undefined), '');
-  assert.match(found(first, first, undefined), /there is none on 10\.0\.0\.3:6379\. Finish/);
+  assert.equal(found({}, {}, {}), '');
+  assert.match(found(first, first, {}), /there is none on 10\.0\.0\.3:6379\. Finish/);
   assert.match(found(first, first, first), /^Pass 1 .* uses it\. Swap/);
   assert.match(found(first, first), /^Pass 1 .* uses it\. Make sure that the nodes that do not answer/);
   assert.match(
@@ -36,10 +36,7 @@ test('the doctor names the pass of a change of the secret, and the nodes that ar
 
 test('the doctor names the pass of turning on TLS, and the nodes that are behind', () => {
   const [accept, dial, required] = [{ tls: 'accept' }, { tls: 'dial' }, { tls: 'require' }] as const;
-  assert.match(
-    found(accept, accept, undefined),
-    /accept on 10\.0\.0\.1:6379, 10\.0\.0\.2:6379; off on 10\.0\.0\.3/,
-  );
+  assert.match(found(accept, accept, {}), /accept on 10\.0\.0\.1:6379, 10\.0\.0\.2:6379; off on 10\.0\.0\.3/);
   assert.match(found(accept, accept, accept), /^Pass 1 .* to dial/);
   assert.match(
     found(dial, { ...dial, plainConnections: 1 }, dial),

@@ -69,9 +69,8 @@ test('in light traffic, a few reads do not earn a prefix a row of zeros', () => 
 });
 
 test('says what is missing', () => {
-  const older = { address: 'old:1', infoFields: new Map([['nuthatch_version', '0.1.0']]) };
-  const { gaps } = prefixTable([nodeWith({}, { prefixes_hidden: '1' }), older, { address: 'down:1' }]);
-  assert.match(gaps.join(' '), /down:1, which did not answer.*old:1, whose release.*hidden from this user/);
+  const { gaps } = prefixTable([nodeWith({}, { prefixes_hidden: '1' }), { address: 'down:1' }]);
+  assert.match(gaps.join(' '), /down:1, which did not answer.*hidden from this user/);
 });
 
 test('leaves out a node that has no sample of its memory yet, but not one whose sample is stale', () => {

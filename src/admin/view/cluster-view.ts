@@ -219,7 +219,7 @@ async function maxMemoryOf(client: NodeConnection): Promise<number | undefined> 
   return value instanceof Uint8Array ? Number(Buffer.from(value).toString()) : undefined;
 }
 
-/** Older releases do not have ACL LIST, and a monitor may not run it. */
+/** A monitor may not be allowed to run ACL LIST. */
 async function usersOf(client: NodeConnection): Promise<string | undefined> {
   const reply = await ask(client, ['ACL', 'LIST']).catch(ignoreRefusal);
   return Array.isArray(reply)

@@ -20,7 +20,7 @@ type Curves = Readonly<Record<AllKeysPolicy, readonly number[]>>;
 
 export interface NodeEviction {
   readonly policy: EvictionPolicy;
-  /** Older releases do not estimate their misses. */
+  /** False if the node has not reported the fields of its estimate. */
   readonly canEstimate: boolean;
   /** It is undefined if the node has too little data. */
   readonly estimate: { readonly reads: number; readonly curves: Curves } | undefined;

@@ -28,7 +28,5 @@ describe('cluster forget', () => {
       /^redis:\/\/\*\*\*@b\/\\u001b is not the address or the id/,
     );
     assert.deepEqual(cluster.commands, []);
-    cluster.says = { ...cluster.says, features: [] };
-    assert.match(await outcome(dead.node), /^All nodes that answer run an older release/);
   });
 });

@@ -62,9 +62,9 @@ describe('Supervisor', { concurrent: true }, () => {
 });
 
 describe('a node that hangs', () => {
-  it('is logged and replaced, unlike a node of a version without heartbeats', async (t) => {
+  it('is logged and replaced', async (t) => {
     vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
-    const { supervisor, lines, started } = supervise(['silent', 'released']);
+    const { supervisor, lines, started } = supervise(['silent']);
     t.onTestFinished(() => supervisor.kill());
     await started;
     const before = supervisor.pids;
@@ -73,6 +73,5 @@ describe('a node that hangs', () => {
     vi.advanceTimersByTime(HEARTBEAT_MS);
     await eventually(() => ![undefined, before.get(0)].includes(supervisor.pids.get(0)));
     assert.match(lines.join('\n'), /silent: .* 30 s, so it is being killed\nsilent: has exited \(SIGKILL\)/);
-    assert.equal(supervisor.pids.get(1), before.get(1));
   });
 });

@@ -7,7 +7,6 @@ import {
   type Engine,
   type InvalidationKind,
   isTagName,
-  isUnknownCommand,
   ReplyFailure,
 } from '../../engines/index.js';
 
@@ -51,7 +50,7 @@ export async function sendClear(
 export function canNeverSucceed(error: unknown, name?: string): error is ClientError {
   if (!(error instanceof ClientError)) return false;
   const isTag = name !== undefined && isTagName(name);
-  if (isTag && (error.code === 'UNSUPPORTED_SERVER' || isUnknownCommand(error))) return true;
+  if (isTag && error.code === 'UNSUPPORTED_SERVER') return true;
   // WRONGTYPE means that the key holds another Redis data type, such as a list.
   if (error instanceof ReplyFailure) return error.replyCode === 'WRONGTYPE';
   return error.code === 'TOO_LARGE' || error.code === 'ARGUMENT';

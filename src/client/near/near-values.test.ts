@@ -116,7 +116,7 @@ test('a near cache for all keys reports each hit once, without its key', () => {
   assert.deepEqual([take(), take()], [[['', -2]], []]);
 });
 
-/** Creates a near cache for all keys, of which only node 1 takes reports of used keys. */
+/** Creates a near cache for all keys, of which only node 1 grants read leases, and so takes reports of used keys. */
 function withReportedNode() {
   const world = { nowMs: 1_000 };
   const time: TimeSource = {
@@ -126,8 +126,8 @@ function withReportedNode() {
   };
   const options = { maxBytes: 2 ** 22, ttlMs: 5_000, leasedTtlMs: 60_000, copy: false, keys: 'all' as const };
   const near = new NearValues(options, jsonSerializer, time, new Random(1), DEADLINE_MS);
-  near.trust(0, world.nowMs, Number.POSITIVE_INFINITY);
-  near.trust(1, world.nowMs, Number.POSITIVE_INFINITY, true);
+  near.trust(0, world.nowMs);
+  near.trust(1, world.nowMs, Number.POSITIVE_INFINITY);
   const enter = (key: string, node: number) => {
     const facts = { ...times, node, freshMs: 100_000, sentMs: world.nowMs };
     near.enterRead(key, { value: 1, data: undefined }, facts, near.stamp());
@@ -144,13 +144,13 @@ function withReportedNode() {
 
 test('a value stays for long only if its node is told every 5 s that it is in use', async () => {
   const { near, enter, readAfter } = withReportedNode();
-  enter('of an older node', 0);
+  enter('without a read lease', 0);
   enter('used', 1);
   enter('idle', 1);
   assert.deepEqual(await readAfter(4_999, 'used'), []);
-  assert.ok(near.has('of an older node'));
-  assert.deepEqual(await readAfter(1, 'used', 'used', 'of an older node'), ['used']);
-  assert.ok(!near.has('of an older node'));
+  assert.ok(near.has('without a read lease'));
+  assert.deepEqual(await readAfter(1, 'used', 'used', 'without a read lease'), ['used']);
+  assert.ok(!near.has('without a read lease'));
   assert.deepEqual(await readAfter(4_999, 'used'), []);
   assert.deepEqual(await readAfter(50_000, 'used', 'idle'), ['used', 'idle']);
   assert.deepEqual(await readAfter(1, 'used'), []);
@@ -167,11 +167,12 @@ test('keys that do not fit into a heartbeat go with the next one, unless they ha
   assert.deepEqual([...first, ...(await readAfter(250))], keys);
 });
 
-test('a node that reconnects has to say again that it takes reports', async () => {
+test('a node that reconnects without a read lease takes no reports', async () => {
   const { near, enter, readAfter } = withReportedNode();
   near.distrust(1);
-  near.trust(1, 0, Number.POSITIVE_INFINITY);
+  near.trust(1, 1_000);
   enter('k', 1);
+  assert.ok(near.has('k'));
   await readAfter(5_000);
   assert.ok(!near.has('k'));
 });

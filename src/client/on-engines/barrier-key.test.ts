@@ -43,8 +43,8 @@ test('a barrier is not intact if the key has forgotten its loaders, one of which
 
 test('an open circuit breaker stops the question of a loader, but not the commands for a barrier', async () => {
   let commands = 0;
-  const at: AtTag = async (_tag, _deadlineMs, _call, isChange) => {
-    if (!isChange) throw new ClientError('NODE_DOWN', 'The circuit breaker is open.');
+  const at: AtTag = async (_tag, _deadlineMs, _call, options) => {
+    if (!options?.isChange) throw new ClientError('NODE_DOWN', 'The circuit breaker is open.');
     commands++;
     return [1, 60_000] as never;
   };

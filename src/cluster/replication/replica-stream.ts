@@ -54,8 +54,6 @@ export class ReplicaStream<W> {
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
   #heardMs: number;
   #currentMs: number;
-  /** The `replicaMs` of the attach that began this session. */
-  #askedMs = Number.POSITIVE_INFINITY;
   /** When the read lease began, on the holder's clock. */
   #readsMs = Number.NEGATIVE_INFINITY;
 
@@ -130,7 +128,7 @@ export class ReplicaStream<W> {
     if (message.clockMs >= 0 && this.#held !== undefined) {
       this.#clockMs = message.clockMs;
       if (message.heardMs >= 0) this.#currentMs = Math.max(message.heardMs, this.#currentMs);
-      if (message.number > 0 && message.askedMs > this.#askedMs)
+      if (message.number > 0 && message.askedMs >= 0)
         this.#readsMs = Math.max(this.#readsMs, message.askedMs);
     }
     this.#confirm(clocks, outbox);
@@ -182,7 +180,6 @@ export class ReplicaStream<W> {
   #begin({ number, session, isFull, offset, askedMs }: Batch<W>, holderMs: number): boolean {
     if (number !== 0 || (this.#lastSession !== undefined && session <= this.#lastSession)) return false;
     this.measure(askedMs, holderMs);
-    this.#askedMs = askedMs;
     const { backlog, epoch } = this.#options;
     if (isFull) {
       this.clearStore();

@@ -88,18 +88,3 @@ test('a new epoch ends the read lease of a replica', () => {
   pair.run(10);
   assert.ok(pair.replica.copy.hasReadLease(pair.clocks));
 });
-
-test('a primary of the first release, which knows no read leases, grants none', () => {
-  const pair = new Pair();
-  pair.agree({ isInSync: true });
-  for (let round = 0; round < 20; round++) {
-    pair.tick();
-    for (const letter of pair.letters.splice(0)) {
-      const { message } = letter;
-      const isLater = message.kind === 'replication/batch' && message.number > 0;
-      pair.hand(isLater ? { ...letter, message: { ...message, askedMs: 50 } } : letter);
-      assert.equal(pair.replica.copy.hasReadLease(pair.clocks), false);
-    }
-  }
-  assert.ok(pair.replica.copy.staleMs(pair.clocks) < 200, 'it is up to date');
-});

@@ -14,6 +14,8 @@ export interface FoundServer {
   readonly kind: 'nuthatch' | 'redis' | 'valkey';
   /** The server's own version, not the version of Redis that it is compatible with. */
   readonly version: string;
+  /** True for a build of Nuthatch from before the release 0.1.0. */
+  readonly isUnreleased?: boolean;
   /** 'standalone', 'cluster' or 'sentinel'. */
   readonly mode: string;
   /**

@@ -62,11 +62,11 @@ export class PendingTags {
     this.#pendingCount = 0;
   }
 
-  /** Call this when the invalidation is sent to a node, and call the returned function when that node confirms it. */
-  sending(tag: string, node: object): () => void {
-    const confirmedBy = this.#changes.get(tag)?.confirmedBy;
+  /** Call this when invalidations are sent to a node, and call the returned function when that node confirms them. */
+  sending(tags: readonly string[], node: object): () => void {
+    const lists = tags.map((tag) => this.#changes.get(tag)?.confirmedBy);
     return () => {
-      if (confirmedBy?.includes(node) === false) confirmedBy.push(node);
+      for (const confirmedBy of lists) if (confirmedBy?.includes(node) === false) confirmedBy.push(node);
     };
   }
 

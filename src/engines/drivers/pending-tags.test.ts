@@ -8,7 +8,7 @@ const readable = (tags: PendingTags): boolean[] => [tags.areConfirmedBy(a), tags
 test('after a failed invalidation, only the nodes that have not confirmed it are unreadable', () => {
   const tags = new PendingTags();
   tags.begin('t');
-  tags.sending('t', a)();
+  tags.sending(['t'], a)();
   assert.deepEqual([readable(tags), tags.has('t')], [[true, true], false]);
   tags.failed('t');
   tags.end('t');
@@ -20,7 +20,7 @@ test('after a failed invalidation, only the nodes that have not confirmed it are
 test('a confirmation of an earlier invalidation does not count for a later one', () => {
   const tags = new PendingTags();
   tags.failed('t');
-  const [early, late] = [tags.sending('t', a), tags.sending('t', b)];
+  const [early, late] = [tags.sending(['t'], a), tags.sending(['t'], b)];
   early();
   assert.deepEqual(readable(tags), [true, false]);
   tags.begin('t');
@@ -31,12 +31,12 @@ test('a confirmation of an earlier invalidation does not count for a later one',
 test('only an invalidation that was sent after the last move counts', () => {
   const tags = new PendingTags();
   tags.failed('t');
-  tags.sending('t', a)();
-  const late = tags.sending('t', b);
+  tags.sending(['t'], a)();
+  const late = tags.sending(['t'], b);
   assert.deepEqual(readable(tags), [true, false]);
   tags.slotsMoved();
   late();
   assert.deepEqual(readable(tags), [false, false]);
-  tags.sending('t', b)();
+  tags.sending(['t'], b)();
   assert.deepEqual(readable(tags), [false, true]);
 });

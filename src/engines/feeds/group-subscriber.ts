@@ -19,7 +19,6 @@ const ANSWER_MS = 1_000;
 const ANSWER = Object.freeze({ deadlineMs: ANSWER_MS, decode: utf8Text });
 /** After a server has refused the subscriptions of busy-periods.ts, they are tried again after this time. */
 const REFUSAL_MS = 600_000;
-/** Earlier releases send "joined" without a time. */
 const MESSAGE = /^(joined|busy) (\d{1,15})$/;
 
 /** The state of this process. It outlives each subscriber, because a former primary can become the primary again. */

@@ -33,7 +33,7 @@ import type { RingNode } from './ring/ring-nodes.pure.js';
 import { RingRouter } from './ring/ring-router.js';
 import { type ClusterServerKind, isClusterKind, serverKindOf } from './server-kind.js';
 import { ServerNode } from './server-node.js';
-import { ServerProbe } from './server-probe.js';
+import { ServerProbe, unsupportedServer } from './server-probe.js';
 import { StartupWait, WaitingEngine } from './startup-wait.js';
 
 export interface DiscoveryOptions extends EngineOptions {
@@ -54,6 +54,8 @@ type Deployment = 'standalone' | ClusterServerKind;
 
 /** What a probe has found out about one of the configured servers. */
 interface Finding {
+  /** The error for a node that is too old. Such a node counts as standalone, so that its probe refuses it. */
+  readonly tooOld: ClientError | undefined;
   readonly deployment: Deployment;
   readonly clusterId: string | undefined;
 }
@@ -186,8 +188,10 @@ export class Discovery implements EngineSource {
     const kind = serverKindOf(found);
     const deployment = isClusterKind(kind) ? kind : 'standalone';
     const known = this.#findings[index];
+    const tooOld =
+      kind === 'old-nuthatch' ? unsupportedServer(kind, found, this.#options.servers[index]) : undefined;
+    this.#findings[index] = { deployment, clusterId: found.clusterId, tooOld };
     if (known?.deployment === deployment && known.clusterId === found.clusterId) return;
-    this.#findings[index] = { deployment, clusterId: found.clusterId };
     const conflict = this.#findConflict();
     if (conflict !== undefined) {
       this.#refuse(conflict);
@@ -215,6 +219,8 @@ export class Discovery implements EngineSource {
       const inside = addressesOf(({ deployment }) => deployment === kind);
       const outside = addressesOf(({ deployment }) => deployment !== kind);
       if (inside.length === 0 || outside.length === 0) continue;
+      const tooOld = this.#findings.find((finding) => finding?.tooOld)?.tooOld;
+      if (tooOld !== undefined) return tooOld;
       const message = `The option \`nodes\` mixes nodes of a ${product} cluster (${inside.join(', ')}) with other servers (${outside.join(', ')}). List either nodes of one cluster or standalone servers.`;
       return new ClientError('UNSUPPORTED_SERVER', message);
     }

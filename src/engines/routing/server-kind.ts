@@ -7,17 +7,19 @@
  *   'redis-cluster'       a node of a Redis or Valkey cluster
  *   'sentinel'            a Sentinel, which cannot be used because it stores no keys
  *   'old-redis'           a version of Redis that cannot be used
+ *   'old-nuthatch'        a build of Nuthatch from before its first release, which lacks some commands
  */
 import { replyToString } from '../connection/reply-text.js';
 import type { FoundServer } from '../drivers/driver-factory.js';
 
 export type ClusterServerKind = 'nuthatch-cluster' | 'redis-cluster';
-export type ServerKind = 'nuthatch' | 'redis' | ClusterServerKind | 'sentinel' | 'old-redis';
+export type ServerKind = 'nuthatch' | 'redis' | ClusterServerKind | 'sentinel' | 'old-redis' | 'old-nuthatch';
 
 /** Earlier versions lack the PXAT option of SET, which the scripts for load leases need. */
 export const OLDEST_REDIS = [6, 2] as const;
 
-export function serverKindOf({ kind, version, mode }: FoundServer): ServerKind {
+export function serverKindOf({ kind, version, mode, isUnreleased }: FoundServer): ServerKind {
+  if (isUnreleased) return 'old-nuthatch';
   if (mode === 'sentinel') return 'sentinel';
   if (kind === 'nuthatch') return mode === 'cluster' ? 'nuthatch-cluster' : 'nuthatch';
   const [major = 0, minor = 0] = version.split('.').map(Number);
@@ -36,6 +38,9 @@ export function parseServerInfo(info: unknown, mode: string): FoundServer {
   const text = replyToString(info);
   const field = (name: string): string | undefined => new RegExp(`^${name}:(\\S+)`, 'm').exec(text)?.[1];
   const nuthatch = field('nuthatch_version');
+  // The builds before the release 0.1.0 report its version too, but lack this field.
+  if (nuthatch === '0.1.0' && field('scan_allowed') === undefined)
+    return { kind: 'nuthatch', version: nuthatch, mode, isUnreleased: true };
   if (nuthatch !== undefined)
     return { kind: 'nuthatch', version: nuthatch, mode, clusterId: field('nuthatch_cluster_id') };
   const valkey = field('valkey_version');

@@ -209,6 +209,11 @@ test('an unsupported server is refused with a reason, until another server takes
       info('redis_version:6.0.16\r\n'),
       /runs redis 6\.0\.16, which is too old\. Upgrade to Redis 6\.2 or later/,
     ],
+    [
+      'standalone',
+      info('nuthatch_version:0.1.0\r\n'),
+      /runs nuthatch 0\.1\.0 in a build from before that release.* Upgrade the node/,
+    ],
     ['cluster', REDIS, /runs redis 7\.4\.0 as a node of a cluster, but a standalone/],
     ['sentinel', VALKEY, /runs valkey 8\.1\.0 as a Sentinel, which stores no keys\. Use/],
   ] as const) {

@@ -17,7 +17,7 @@ function channelOn(socket: Socket, side: Side): { channel: Channel; frames: Fram
   return { channel: new Channel(socket, handshake, events), frames };
 }
 
-test('BULK frames are sent only to a side that has offered to read them, which a released node never does', async (t) => {
+test('large bodies are sent as BULK frames, and the offer to read them is not passed on as a frame', async (t) => {
   const server = createServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
   const socket = connect((server.address() as AddressInfo).port, '127.0.0.1');
@@ -28,24 +28,15 @@ test('BULK frames are sent only to a side that has offered to read them, which a
   const sender = channelOn(socket, 'dialer');
   const receiver = channelOn((await once(server, 'connection'))[0], 'acceptor');
   await until(() => sender.channel.isOpen);
-  /** When this frame has arrived, all earlier ones have. */
-  const roundTrip = (): Promise<void> => {
-    const before = sender.frames.length;
-    receiver.channel.send(FrameType.BYTES, Buffer.of(0));
-    return until(() => sender.frames.length > before);
-  };
   const bodies = [Buffer.alloc(100_000, 1), Buffer.alloc(100_000, 2), Buffer.alloc(10, 3)];
-  receiver.channel.send(FrameType.ALIVE, Buffer.alloc(0));
-  await roundTrip();
   sender.channel.sendBytes(bodies[0]);
-  receiver.channel.offerBulk();
-  await roundTrip();
+  sender.channel.offerBulk();
   sender.channel.sendBytes(bodies[1]);
   sender.channel.sendBytes(bodies[2]);
   await until(() => receiver.frames.length === 3);
   assert.deepEqual(
     receiver.frames.map(({ type }) => type),
-    [FrameType.BYTES, FrameType.BULK, FrameType.BYTES],
+    [FrameType.BULK, FrameType.BULK, FrameType.BYTES],
   );
   assert.ok(receiver.frames.every(({ body }, i) => body.equals(bodies[i])));
 });

@@ -2,8 +2,7 @@
  * One connection between two nodes: a handshake, then authenticated frames. An idle side sends ALIVE frames, and a side
  * that hears nothing closes, so no half-open connection remains. A TLS handshake counts as a part of the handshake.
  *
- * A side that reads BULK frames offers that in the body of an ALIVE frame, because nodes refuse unknown fields in the
- * handshake. Without an offer, BYTES frames are sent.
+ * A node of the release 0.1.0 sends BULK frames only after the other side has offered to read them, in the body of an ALIVE frame.
  */
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
@@ -62,7 +61,6 @@ export class Channel {
   #result: HandshakeResult | undefined;
   #isClosed = false;
   #isEnding = false;
-  #peerReadsBulk = false;
   /** The error that the other side is being told. */
   #refusal: BusError | undefined;
   #silentMs = 0;
@@ -111,7 +109,7 @@ export class Channel {
 
   /** Sends bytes of a stream, in the type of frame that costs the least. Only while open. */
   sendBytes(body: Uint8Array): void {
-    const isBulk = this.#peerReadsBulk && body.length >= LARGE_FRAME_BYTES;
+    const isBulk = body.length >= LARGE_FRAME_BYTES;
     this.send(isBulk ? FrameType.BULK : FrameType.BYTES, body);
   }
 
@@ -196,7 +194,6 @@ export class Channel {
           const frame = this.#result.receiving.open(raw);
           this.#silentMs = 0;
           if (frame.type !== FrameType.ALIVE) this.#events.frame(frame);
-          else if ((frame.body[0] ?? 0) & READS_BULK) this.#peerReadsBulk = true;
         }
       }
     } catch (error) {

@@ -11,7 +11,7 @@ import {
   topologyDefaults,
 } from '../../topology/index.js';
 import type { AgentStatus } from './agent/thread-messages.js';
-import { addShards, removeShards } from './topology-requests.js';
+import { addShards } from './topology-requests.js';
 
 const nodes = [1, 2, 3].map(
   (i): TopologyNode => ({
@@ -71,11 +71,4 @@ test('a proposal whose outcome is unknown is not repeated', async () => {
   const member = memberOf(topologyOf(nodes), { kind: 'unknown', why: 'the leader has failed' });
   assert.match((await addShards(member, 1, true)) ?? '', /^the change may or may not have been made/);
   assert.equal(member.proposed.length, 1);
-});
-
-test('nothing is proposed while a member runs an older release', async () => {
-  const member = memberOf(topologyOf(nodes.with(0, { ...nodes[0], incarnation: '1-0000000a' })));
-  for (const problem of [await addShards(member, 1, true), await removeShards(member, [2], true)])
-    assert.match(problem ?? '', /older release .* upgrade 10\.0\.0\.1:6379/);
-  assert.deepEqual(member.proposed, []);
 });

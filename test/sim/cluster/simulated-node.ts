@@ -21,6 +21,7 @@ import {
   isRefusal,
   lifeNumber,
   type NodeId,
+  newIncarnation,
   type Topology,
   type TopologyNode,
   topologyDefaults,
@@ -124,13 +125,15 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
     const { id, disk, clocks, random } = host;
     const isTooOld = lifeNumber(host.incarnation) === 2 && shape.downgraded === id;
     // The last two digits announce the level.
-    const incarnation = isTooOld ? `${host.incarnation.slice(0, -2)}01` : host.incarnation;
+    const incarnation = isTooOld
+      ? host.incarnation
+      : host.incarnation.slice(0, -2) + newIncarnation(1, 0).slice(-2);
     this.#shape = shape;
     this.#nodes = nodes;
     this.#leaseMs = leaseMs;
     this.#clusterId = `c${random.uint32()}`;
     // The incarnation ends with random digits.
-    this.#drainMs = Number.parseInt(incarnation.slice(-6), 16) % MOST_DRAIN_MS;
+    this.#drainMs = Number.parseInt(host.incarnation.slice(-6), 16) % MOST_DRAIN_MS;
     const zone = zoneOf(id, zones);
     const place = shape.keepsAddress ? (id.split('-')[0] as string) : id;
     const address = machineAddressOf(id, machines) ?? { host: place, busPort: BUS_PORT };
@@ -145,7 +148,7 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
     const plan = { ...PLAN, forgetAfterMs };
     const Agent = isTooOld ? EarlierAgent : ClusterAgent;
     this.#agent = new Agent({ self: this.#self, saved, random, seeds, plan }, clocks);
-    this.#store = new MapStore(`${id} ${incarnation}`);
+    this.#store = new MapStore(`${id} ${host.incarnation}`);
     this.#copy = new ShardCopy({
       self: this.#self,
       store: this.#store,
@@ -157,7 +160,7 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
     this.#service = new NodeService(
       {
         self: this.#self,
-        life: `${id}-${incarnation}`,
+        life: `${id}-${host.incarnation}`,
         agent: this.#agent,
         copy: this.#copy,
         store: this.#store,

@@ -116,9 +116,9 @@ test('heartbeats start with the first read of a hot key, and stop some seconds a
   });
 });
 
-test('a node that refuses read leases or CLIENT TRACKING is asked again only after a denial', async () => {
+test('a node that refuses CLIENT TRACKING is asked again only after a denial', async () => {
   for (const replies of [
-    `+OK\r\n-ERR unknown command\r\n-ERR wrong number of arguments\r\n+OK\r\n`,
+    '-ERR no\r\n+OK\r\n-ERR no\r\n-ERR no\r\n',
     '-NOPERM\r\n+OK\r\n-ERR no\r\n-ERR no\r\n',
   ]) {
     await withDriver({ tracks: false }, async ({ driver, peer, time, told, leases }) => {
@@ -134,7 +134,10 @@ test('a node that refuses read leases or CLIENT TRACKING is asked again only aft
 
       time.advance(60_000);
       const wasDenied = replies.startsWith('-NOPERM');
-      assert.equal(told.at(-1), wasDenied ? 'leases of 0' : 'no leases of 0');
+      assert.equal(
+        told.findLast((one) => one.includes('leases')),
+        wasDenied ? 'leases of 0' : 'no leases of 0',
+      );
       const third = driver.read('hot', 'look', 10_000, returnAnswer);
       const all = [...(wasDenied ? [TRACKING, TAGS, BEAT, CACHING] : []), LOOK('hot')];
       assert.deepEqual(await requests(peer, all.length), all);

@@ -19,8 +19,6 @@ interface Stage {
   readonly told: string[];
   /** The end of each read lease that was granted. */
   readonly untilMs: (number | undefined)[];
-  /** For each read lease, whether the node was said to take used keys. */
-  readonly takesUsedKeys: (boolean | undefined)[];
 }
 
 /** Runs `body` with a driver whose node grants read leases. The first heartbeat has not been answered yet. */
@@ -29,12 +27,10 @@ async function withLeases(body: (stage: Stage) => Promise<void>, tagsReply?: str
   const time = new ManualTime();
   const told: string[] = [];
   const untilMs: (number | undefined)[] = [];
-  const takesUsedKeys: (boolean | undefined)[] = [];
   const listener = {
     ...recordingListener(told),
-    onTrusted: (_: number, __: number, until?: number, takes?: boolean) => {
+    onTrusted: (_: number, __: number, until?: number) => {
       untilMs.push(until);
-      takesUsedKeys.push(takes);
     },
   };
   const options = { serializer: jsonSerializer, leaseMs: 5_000, near: { kind: 'all' } as const };
@@ -45,7 +41,7 @@ async function withLeases(body: (stage: Stage) => Promise<void>, tagsReply?: str
     await driver.ready();
     await peer.answerTags(tagsReply);
     assert.deepEqual(told.splice(0), ['reachable 0']);
-    await body({ driver, peer, time, told, untilMs, takesUsedKeys });
+    await body({ driver, peer, time, told, untilMs });
   } finally {
     driver.close();
     await server.stop();
@@ -68,17 +64,6 @@ test('the read lease is requested before the first read, and is measured from th
     await eventually(() => untilMs.length === 2, 'the read lease is extended');
     assert.equal(untilMs[1], startMs + BEAT_MS + LEASE_MS);
   });
-});
-
-test('only a node that accepts LEASE.TAGS is said to take used keys', async () => {
-  for (const reply of ['+OK\r\n', '-ERR unknown command\r\n', '-NOPERM\r\n']) {
-    await withLeases(async ({ peer, takesUsedKeys }) => {
-      assert.deepEqual(await peer.request(), asked(0));
-      peer.write(':0\r\n');
-      await eventually(() => takesUsedKeys.length > 0, 'the read lease is granted');
-      assert.deepEqual(takesUsedKeys, [reply === '+OK\r\n']);
-    }, reply);
-  }
 });
 
 test('a late reply to the heartbeat still starts the read lease before the first read is answered', async () => {

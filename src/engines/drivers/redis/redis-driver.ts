@@ -137,9 +137,11 @@ export class RedisDriver implements Engine {
         keyPrefix: parts.keyPrefix,
         pending: options.pendingTags,
         cachePrefix: options.barriers?.prefix,
-        at: (tag, ms, call, isChange = false) => {
+        at: (tag, ms, call, options) => {
           const calls = (): ReturnType<typeof call> => call(this.tagKeys, ms);
-          return parts.guardTag === undefined ? calls() : parts.guardTag(tag, ms, calls, isChange);
+          return parts.guardTag === undefined
+            ? calls()
+            : parts.guardTag(tag, ms, calls, options?.isChange ?? false);
         },
         changed: (tag) => this.#tellInvalidated(tag),
       });

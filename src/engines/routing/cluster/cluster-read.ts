@@ -159,9 +159,7 @@ export class ClusterRead<R> implements ReadHandler<R> {
     if (this.#isWaitingForWriteLease && mayTryNext) return this.#retryPrimary(error);
     // The slot is changing its owner. The replicas of the previous owner know even less about that.
     if (isMoved(error) || (this.#redirections > 0 && isClusterDown(error))) return this.#retryPrimary(error);
-    // Fall back to the primary, because a replica that runs an older version refuses reads of hot keys.
-    const primary = this.#isHotKeyReplica ? this.#primary() : undefined;
-    const next = (mayTryNext ? this.#nextNode() : undefined) ?? primary;
+    const next = mayTryNext ? this.#nextNode() : undefined;
     if (next !== undefined && remainingMs > 0) return this.#ask(next, remainingMs);
     const mayRetry = this.#fallback === undefined && this.#context.shouldRetryPrimary(error);
     return mayRetry ? this.#retryPrimary(error) : this.#giveUp(error);

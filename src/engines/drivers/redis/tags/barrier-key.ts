@@ -91,7 +91,7 @@ export class BarrierKey implements BarrierSite {
     const send = (keys: TagCommands, leftMs: number): Promise<unknown> =>
       (keys as TagKeys).barriers(this.#key, args, leftMs);
     // An open circuit breaker does not stop an invalidation, so it must not stop its barrier either.
-    return this.#at(this.#key, deadlineMs, send, id !== LOADER_ID);
+    return this.#at(this.#key, deadlineMs, send, { isChange: id !== LOADER_ID });
   }
 }
 

@@ -205,7 +205,7 @@ test('a node that is too old is reported as an error, and again after ten minute
     writer.loop.receive('n9', { life: '1-9f3a01c2', body: { kind: 'swim/gossip', news: [] } });
     return writer.log.lines.filter((line) => line.startsWith('error'));
   };
-  assert.match(errorsAfter(0).join(), /Ignoring the node n9, because .* too old .* c5907260/);
+  assert.match(errorsAfter(0).join(), /Ignoring the node n9, because .* too old .* e1778740/);
   assert.deepEqual([errorsAfter(599_000).length, errorsAfter(1_000).length], [1, 2]);
   assert.equal(eventsOf([writer], 'node-too-old').length, 2);
 });
