@@ -101,13 +101,15 @@ class World {
       if (firstString > 0) this.setsPassed++;
       return;
     }
-    const { entries } = this.store['live'];
+    const { entries, databases } = this.store['live'];
     const half = (entries.budgetPages * this.shape.pageBytes) / 2;
     const oldSets = firstString < 0 ? names : names.slice(0, firstString);
     if (oldSets.includes(name) && this.bytesOf(name) > half) return;
     assert.equal(name, names[0], 'the least recently used set is evicted');
     // The newest entry may be the one for which room is being made.
     if (firstString < 0 || firstString === names.length - 1) return;
+    // The sets of a flushed database count towards the share until they are swept.
+    if (databases.flushedEntries > 0) return;
     assert.ok(
       oldSets.reduce((sum, one) => sum + this.bytesOf(one), 0) > half,
       'sets stay within their share',
