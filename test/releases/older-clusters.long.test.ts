@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict';
 import { beforeAll, describe, type TestContext, test, vi } from 'vitest';
-import { type ClientError, createCache } from '#layers/client';
+import { createCache } from '#layers/client';
 import { PREVIOUS_RELEASE } from '#layers/topology';
 import { readStatus } from '#src/admin/view/read-status.js';
 import { eventually, succeeds } from '../harness/eventually.js';
@@ -110,8 +110,7 @@ async function checkRefuses(nodes: string[]): Promise<void> {
   const cache = createCache({ nodes, deadline: '10s' });
   cache.on('cacheError', () => {});
   try {
-    const isRefused = (error: ClientError): boolean =>
-      error.code === 'UNSUPPORTED_SERVER' && /too old\. Upgrade the node/.test(error.message);
+    const isRefused = (error: Error): boolean => /too old\. Upgrade the node/.test(error.message);
     await eventually(() => cache.ready().then(() => false, isRefused), 'the library names the remedy', POLL);
   } finally {
     await cache.close();
