@@ -34,7 +34,7 @@ test("a fill waits for nobody, even with ackWrites: 'replica'", () => {
 });
 
 test('the rule returns frozen constants, so it allocates nothing', () => {
-  for (const kind of ['invalidation', 'fill', 'plain'] as const) {
+  for (const kind of ['invalidation', 'fill', 'lock', 'plain'] as const) {
     for (const ackWrites of ackModes) {
       const waits = replyWaitRule.waitsFor(kind, ackWrites);
       assert.equal(replyWaitRule.waitsFor(kind, ackWrites), waits);

@@ -4,6 +4,7 @@
  *
  *   kind of write   waits for the in-sync replicas                   waits for near caches
  *   invalidation    always                                           all that may hold the key
+ *   lock            always                                           those that have read the key from this node
  *   plain           with `ackWrites: 'replica'`, or for hot keys     those that have read the key from this node
  *   fill            never                                            none
  *
@@ -18,9 +19,10 @@
  * - `invalidation`: removes a value or may shorten its life, such as DEL and EXPIRE, or replaces it after a database
  *   write (`LEASE.FILL key *`).
  * - `fill`: stores the result of a load under a load lease.
+ * - `lock`: writes a key only if it does not exist, such as SET NX. If a failover lost it, a second client would get the lock.
  * - `plain`: any other write, such as SET and INCR.
  */
-export type WriteKind = 'invalidation' | 'fill' | 'plain';
+export type WriteKind = 'invalidation' | 'fill' | 'lock' | 'plain';
 
 /** Who must confirm a write before its reply is sent. */
 export interface ReplyWaits {
@@ -50,7 +52,7 @@ export class ReplyWaitRule {
   waitsFor(kind: WriteKind, ackWrites: 'primary' | 'replica'): ReplyWaits {
     if (kind === 'invalidation') return INVALIDATION;
     if (kind === 'fill') return FILL;
-    return ackWrites === 'replica' ? REPLICATED_WRITE : PLAIN_WRITE;
+    return kind === 'lock' || ackWrites === 'replica' ? REPLICATED_WRITE : PLAIN_WRITE;
   }
 }
 

@@ -191,7 +191,7 @@ export const optionsTable = {
     kind: choice(ackWrites),
     default: defaults.ackWrites,
     group: 'Cluster',
-    help: 'Controls when a write is acknowledged. With "primary", the node replies as soon as it has applied the write. With "replica", it replies only after all in-sync replicas have the write too. Deletes always wait for the in-sync replicas. Writes to a hot key also wait if clients read that key from replicas',
+    help: 'Controls when a write is acknowledged. With "primary", the node replies as soon as it has applied the write. With "replica", it replies only after all in-sync replicas have the write too. Deletes and locks such as SET NX always wait for the in-sync replicas. Writes to a hot key also wait if clients read that key from replicas',
   }),
   'max-stale': option({
     kind: duration('ms', optionRanges.maxStaleMs, { always: -1 }),

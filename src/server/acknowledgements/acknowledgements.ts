@@ -14,7 +14,7 @@ import { CommandKeys, type Request } from '../../resp/index.js';
 import type { ClusterMember } from '../cluster/cluster-member.js';
 import type { CopyReads } from '../cluster/serving/hot-key-replica-reads.js';
 import { type CommandTraits, Trait } from '../command-facts/command-traits.js';
-import { changesData, removesByOption } from '../command-facts/data-changes.js';
+import { changesData, removesByOption, setsIfAbsent } from '../command-facts/data-changes.js';
 import type { Config } from '../config/config.js';
 import { NodeMode, type Session } from '../connection/session.js';
 import { storesWithoutLease } from '../dispatch/lease-tokens.js';
@@ -201,7 +201,7 @@ export class Acknowledgements {
 function kindOf(command: CommandTraits, request: Request): WriteKind {
   const { flags } = command;
   if ((flags & Trait.TAKES_AWAY) !== 0 || removesByOption(command, request)) return 'invalidation';
-  if ((flags & Trait.ADDS) === 0) return 'plain';
+  if ((flags & Trait.ADDS) === 0) return setsIfAbsent(command, request) ? 'lock' : 'plain';
   // `LEASE.FILL key *` stores a value after a database write, so the older value must not be read anywhere afterwards.
   return storesWithoutLease(request) ? 'invalidation' : 'fill';
 }

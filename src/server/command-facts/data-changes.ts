@@ -17,6 +17,13 @@ export function removesByOption(command: CommandTraits, request: Request): boole
   return (command.flags & Trait.MAY_TAKE_AWAY) !== 0 && hasOneOf(command.spec.takesAwayWith ?? [], request);
 }
 
+/** Returns true for the commands with which clients take locks. */
+export function setsIfAbsent({ spec: { name } }: CommandTraits, request: Request): boolean {
+  if (name !== 'set') return name === 'setnx' || name === 'msetnx';
+  for (let i = 3; i < request.count; i++) if (request.is(i, 'NX')) return true;
+  return false;
+}
+
 function hasOneOf(words: readonly string[], request: Request): boolean {
   for (let i = 2; i < request.count; i++) {
     for (const word of words) if (request.is(i, word)) return true;

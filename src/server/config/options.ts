@@ -175,8 +175,8 @@ export interface NodeOptions {
   publicSocketsOnly?: boolean;
   /**
    * Determines when a cluster acknowledges a write such as SET. With `'primary'`, the primary replies without waiting
-   * for its replicas. With `'replica'`, it waits for all in-sync replicas. Deletes always wait for the in-sync
-   * replicas. Default: `'primary'`.
+   * for its replicas. With `'replica'`, it waits for all in-sync replicas. Deletes and locks such as SET NX always
+   * wait for the in-sync replicas. Default: `'primary'`.
    */
   ackWrites?: AckWrites;
   /**

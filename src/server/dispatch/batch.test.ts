@@ -137,6 +137,27 @@ test('a cluster node reads its own slots in batches, while its data is fresh', a
   );
 });
 
+test('a cluster node acknowledges a lock only when its replicas have it, also in a pipeline', async () => {
+  const time = { ms: 1000 };
+  const clock = { wallMs: () => START_MS + time.ms, monotonicMs: () => time.ms };
+  await withMember({ clock }, async ({ inside, member }) => {
+    const client = new DirectClient(inside);
+    time.ms += 10_000;
+    inside.cron.tick();
+    const waits = (line: string): boolean => {
+      member.confirmedUpTo = member.offset;
+      const replies = client.send(
+        encodeAll(...['a', 'b'].map((key) => line.replace('KEY', `{bar}${key}${member.offset}`).split(' '))),
+      );
+      member.confirm();
+      return replies === '';
+    };
+    const locks = ['SET KEY 1 NX', 'set KEY 1 px 900 nx', 'SET KEY 1 NX EX 9', 'SETNX KEY 1', 'MSETNX KEY 1'];
+    assert.deepEqual(locks.filter(waits), locks);
+    assert.deepEqual(['SET KEY nx', 'SET KEY 1 EX 9', 'INCR KEY'].filter(waits), []);
+  });
+});
+
 test('a cluster node executes SETs of its own slots in batches, and their replies wait as others do', async () => {
   const time = { ms: 1000 };
   const clock = { wallMs: () => START_MS + time.ms, monotonicMs: () => time.ms };
