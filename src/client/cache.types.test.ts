@@ -254,11 +254,14 @@ test('the type of a read shows what toJSON has converted, and nothing else chang
   isType<Same<Restored<{ a?: Decimal; b: unknown }>, { a?: string; b: unknown }>>();
 });
 
-test('a generic function can return a read as its own type parameter', async () => {
+test('a generic function can return a read as its own type parameter, and a variable can give a read its type', async () => {
   const cache = new CacheWorld().cache();
   const cached = <T>(key: string, load: () => Promise<T>): Promise<T> => cache.getOrLoad(key, load);
   const titlesOf = async <T extends Article>(): Promise<string[]> =>
     (await cache.get<T[]>('k'))?.map(({ title }) => title) ?? [];
+  const reader: { get<T>(key: string): Promise<T | undefined> } = cache;
   await cached('k', async () => [article]);
+  const inferred: Article[] | undefined = await cache.get('k');
+  assert.deepEqual(await reader.get('k'), inferred);
   assert.deepEqual(await titlesOf(), [article.title]);
 });

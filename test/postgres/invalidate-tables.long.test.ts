@@ -20,8 +20,7 @@ import { LONG_WRITE_LEASE_MS } from '../harness/write-lease.js';
 import { urlOf } from '../model/engines.js';
 import { Shop, startServer } from './shop.js';
 
-/** The first release with cached queries. */
-const RELEASE = '9f074c66';
+const RELEASE = 'e1778740';
 
 /** The function hides its table, so the log invalidates nothing that calls it. It returns only once it has got a lock. */
 const SCHEMA = `

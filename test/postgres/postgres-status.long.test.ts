@@ -26,8 +26,7 @@ import { startWithUsers } from '../message-bus/scenarios.js';
 import { urlOf } from '../model/engines.js';
 import { Shop, startServer } from './shop.js';
 
-/** This release has cached queries, but leaves no summaries. */
-const RELEASE = '9f074c66';
+const RELEASE = 'e1778740';
 const SCHEMA = `
   CREATE TABLE users (id int PRIMARY KEY, token text);
   CREATE TABLE discounts (id int PRIMARY KEY, cents int);
@@ -194,24 +193,6 @@ describe('the summaries of cached queries', { ...skipFor(missingPostgres), concu
     const command = (port: number) => [process.execPath, program, 'start', '--port', `${port}`];
     await assertShown(t, urlOf(stoppedAfter(t, await start('nuthatch', command)).port));
   });
-
-  test(
-    `are missing for a process of ${RELEASE}, which the command says`,
-    skipFor(missingRelease(RELEASE)),
-    async (t) => {
-      const release = await buildRelease(RELEASE);
-      const old = await release.load<{ followPostgres: typeof followPostgres }>('postgres/index.js');
-      const url = urlOf(stoppedAfter(t, await startNuthatch()).port);
-      const options = { url: (await Shop.create(t, postgres, SCHEMA)).url(), maxLag: '1m' } as const;
-      const status = async () => (await nuthatch(['postgres', 'status', '-u', url])).stdout;
-      await using oldCache = release.createCache({ url, deadline: '10s' });
-      await old.followPostgres(oldCache, options).ready();
-      assert.match(await status(), /None has left a summary.*or\s+run an earlier release/s);
-      await using cache = createCache({ url, deadline: '10s' });
-      await followPostgres(cache, options).ready();
-      await eventually(async () => /Reader +a process that has left no summary/.test(await status()));
-    },
-  );
 });
 
 test('nuthatch postgres status exits with 1 only for problems, and escapes what it reads', async (t) => {

@@ -124,12 +124,12 @@ export class CacheManager {
   }
 
   /** Returns the value of a key, or `undefined` if there is none or the server is unreachable. */
-  get<T>(key: string): Promise<T | undefined> {
+  get<T>(key: string): Promise<Restored<T> | undefined> {
     return this.#report(this.#cache.get<T>(key).then(restoreBuffers), 'get', (value) => ({ key, value }));
   }
 
   /** Returns the values in the order of `keys`. */
-  mget<T>(keys: string[]): Promise<(T | undefined)[]> {
+  mget<T>(keys: string[]): Promise<(Restored<T> | undefined)[]> {
     const read = this.#cache.getMany<T>(keys).then((values) => values.map(restoreBuffers));
     return this.#report(read, 'mget', (values) => ({ keys, values }));
   }

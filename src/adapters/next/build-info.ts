@@ -115,7 +115,7 @@ function emptyShellMatcher({
     routes[path]?.srcRoute !== path && shells.find(({ pattern }) => pattern.test(path))?.isEmpty === true;
 }
 
-/** A build has no label if it ran without the handler, or with an earlier release of it. */
+/** A build has no label if it ran without the handler. */
 function idOf(serverDistDir: string, buildId: string, label: string | undefined): string {
   if (label !== undefined)
     return `${buildId}.${createHash('sha256').update(label).digest('hex').slice(0, 16)}`;

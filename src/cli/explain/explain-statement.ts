@@ -16,7 +16,7 @@ import type { FoundStatement } from './explain-text.js';
 
 const MAX_SHOWN = 10;
 const NO_MATCH =
-  'No process lists a cached query with this text, but one may exist nonetheless. Its result has no key that you could pass, so pass the SELECT statement, or a piece such as "from orders". A new statement can take a minute to be listed, and processes of earlier releases list none. To remove whatever depends on a table, run nuthatch invalidate --table NAME.';
+  'No process lists a cached query with this text, but one may exist nonetheless. Its result has no key that you could pass, so pass the SELECT statement, or a piece such as "from orders". A new statement can take a minute to be listed. To remove whatever depends on a table, run nuthatch invalidate --table NAME.';
 const FUNCTIONS =
   'If a function reads a table that is not declared, changes of that table leave stale results. Add it to the option functions.';
 

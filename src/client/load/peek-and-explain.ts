@@ -72,8 +72,8 @@ export interface Explanation {
   readonly atNode: Peeked | 'nothing' | Error;
   /**
    * The sorted tags of the value, including those that it has inherited. Those that the library has added, such as the dependencies
-   * of a followed value, start with `(internal)`. It is `'unknown'` if the server does not list them, because the entry is stale or
-   * the node runs an earlier build. It is `undefined` if there is no entry, or the server did not reply.
+   * of a followed value, start with `(internal)`. It is `'unknown'` if the server does not list them, because the entry is stale.
+   * It is `undefined` if there is no entry, or the server did not reply.
    */
   readonly tags?: readonly string[] | 'unknown' | undefined;
   /**

@@ -9,7 +9,10 @@
  * @example
  * type Row = Restored<{ price: Decimal; soldAt: Date }>; // { price: string; soldAt: Date }
  */
-export type Restored<T> = ({ converted: Converted<T> } & Record<string, T>)[[T] extends [Unchanged<T>]
+export type Restored<T> = [T] extends [Unchanged<T>] ? T : ConvertedIfKnown<T>;
+
+/** While `T` is a type parameter, the compiler takes the name of the property for any string, and the result for `T`. */
+type ConvertedIfKnown<T> = ({ converted: Converted<T> } & Record<string, T>)[[T] extends [Unchanged<T>]
   ? string
   : 'converted'];
 

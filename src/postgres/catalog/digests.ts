@@ -6,7 +6,9 @@
  *
  * Because of the second `=`, a flag takes the tags of another form or secret for those of another column, and so holds them up.
  */
+
 import * as crypto from 'node:crypto';
+import { BoundedMap } from '../../base/index.js';
 import { type CatalogFacts, fingerprintOf, type TagForm } from './catalog.pure.js';
 import type { Secret } from './sealing.js';
 import { foldCase } from './tags.pure.js';
@@ -18,7 +20,7 @@ const MAX_REMEMBERED_LENGTH = 36;
 const GUESSED_INTEGERS = 10_000;
 
 /** The latest values on which the loads of this process have depended, by their digests. */
-const remembered = new Map<string, string>();
+const remembered = new BoundedMap<string, string>(MAX_REMEMBERED);
 
 export function digestOf(text: string): string {
   // The faster function is missing before Node.js 20.12.
@@ -49,9 +51,7 @@ export function formIn(fingerprint: string, facts: CatalogFacts, secret: Secret)
 export function remembering({ name, hide }: TagForm): TagForm {
   const hideAndRemember = (text: string): string => {
     const digest = hide(text);
-    remembered.delete(digest);
     if (text.length <= MAX_REMEMBERED_LENGTH) remembered.set(digest, text);
-    if (remembered.size > MAX_REMEMBERED) remembered.delete(remembered.keys().next().value as string);
     return digest;
   };
   return { name, hide: hideAndRemember };

@@ -1,5 +1,6 @@
 /** Lists the queries whose values depend on more than single rows, and warns about those that are hardly cached at all. */
 
+import { BoundedMap } from '../../base/index.js';
 import { warnOnce } from '../../engines/index.js';
 import type { Loss } from '../analysis/losses.pure.js';
 import { shownText } from '../analysis/query-text.pure.js';
@@ -35,7 +36,7 @@ export interface ImpreciseQuery {
 
 export class ImpreciseQueries {
   /** The most recent ones come last. */
-  readonly #listed = new Map<string, ImpreciseQuery>();
+  readonly #listed = new BoundedMap<string, ImpreciseQuery>(MAX_LISTED);
   readonly #shownTexts = new RecentTexts<string>();
   readonly #warned = new Set<string>();
   #catalog: Catalog | undefined;
@@ -70,9 +71,7 @@ export class ImpreciseQueries {
     const query =
       this.#shownTexts.get(text) ?? this.#shownTexts.set(text, shownText(text.slice(0, MAX_TEXT_LENGTH)));
     const key = `${query}\0${table ?? reason}`;
-    this.#listed.delete(key);
     this.#listed.set(key, { query, effect, table, reason });
-    if (this.#listed.size > MAX_LISTED) this.#listed.delete(this.#listed.keys().next().value as string);
     if (effect === 'whole table' || this.#warned.size >= MAX_WARNINGS) return;
     this.#warned.add(key);
     warnOnce({

@@ -9,6 +9,7 @@
  *
  * A wrong yes cannot cause a wrong result, because each connection is checked again before it is served (see pools/known-servers.ts).
  */
+import { BoundedMap } from '../../base/index.js';
 import { hostTime } from '../../engines/index.js';
 import type { FollowOptions } from '../follow-postgres.js';
 import { fieldsOfError } from '../pg/pg-failures.js';
@@ -28,7 +29,9 @@ export class FollowedAddresses {
   readonly #given: Login | undefined;
   /** The logins of the application that serve as readers, by the names of their databases. */
   readonly #derived = new Map<string, Login>();
-  readonly #decisions = new Map<string, { decision: Decision | Promise<Decision>; untilMs: number }>();
+  readonly #decisions = new BoundedMap<string, { decision: Decision | Promise<Decision>; untilMs: number }>(
+    MAX_ADDRESSES,
+  );
 
   constructor(options: FollowOptions, given: Login | undefined) {
     this.#options = options;
@@ -48,8 +51,6 @@ export class FollowedAddresses {
       this.#decisions.set(login.address, { decision, untilMs: hostTime.now() + forMs });
       return decision;
     };
-    if (this.#decisions.size >= MAX_ADDRESSES)
-      this.#decisions.delete(this.#decisions.keys().next().value ?? '');
     const asking = this.#ask(login).then(
       (decision) => remember(decision, typeof decision === 'string' ? RETRY_MS : Number.POSITIVE_INFINITY),
       (error) => {
