@@ -96,6 +96,22 @@ test('a template of marked data builds what the serializer decodes', () => {
   assert.ok(templates > 250);
 });
 
+test('a template builds instances without running their setters, also after its code has been generated', () => {
+  class Guarded {
+    set expiresAt(_: Date) {
+      assert.fail();
+    }
+  }
+  const guarded = Object.setPrototypeOf({ ...new Ticket() }, Guarded.prototype);
+  const hidden = Object.defineProperty(new Ticket(), 'pin', { value: 7 });
+  const value = [new Ticket(), { ...new Ticket() }, guarded, hidden];
+  const template = markedTemplateOf(structuredSerializer.encode(value) as string, 1e6);
+  for (let i = 0; i < 300; i++) {
+    const clone = template?.copy() as typeof value;
+    assert.deepEqual([clone, clone[3].pin], [value, 7]);
+  }
+});
+
 test('a value of an unknown class is reloaded quietly, but reported if the caller cannot load it', async () => {
   const world = new CacheWorld();
   const raw = { name: 'raw', reads: 'text', encode: String, decode: String } as const;

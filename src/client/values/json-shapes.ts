@@ -1,6 +1,6 @@
 /**
  * The shapes of the objects in templates (json-template.ts). A shape is a list of property names, and builds objects
- * with those names from the slots of a template.
+ * with those names from the slots of a template. The shape of an instance also has a prototype.
  *
  * V8 optimizes each place in the code for the few hidden classes that it has seen there, so one function that builds
  * objects of all shapes is slow. A shape that is used often therefore gets a generated function of its own. The source
@@ -37,19 +37,19 @@ const BUILDS_BEFORE_GENERATING = 200;
 /** A full table starts over after it has refused this many objects. The number is high, since all code is generated again. */
 const REFUSALS_BEFORE_RENEWAL = 250_000;
 
-/** A node in the tree of all shapes. The path from the root to the node spells the names of its shape. */
+/** A node in the tree of all shapes. The path from the root to the node has the prototype of its shape, if any, and its names. */
 class Path {
   builder: Builder | undefined = undefined;
   /** Most nodes have a single child, which is found without a map. */
-  #firstName = '';
+  #firstName: string | object = '';
   #first: Path | undefined = undefined;
-  #others: Map<string, Path> | undefined = undefined;
+  #others: Map<string | object, Path> | undefined = undefined;
 
-  child(name: string): Path | undefined {
+  child(name: string | object): Path | undefined {
     return name === this.#firstName ? this.#first : this.#others?.get(name);
   }
 
-  addChild(name: string): Path {
+  addChild(name: string | object): Path {
     const child = new Path();
     if (this.#first === undefined) {
       this.#firstName = name;
@@ -83,13 +83,15 @@ export class ShapeTable {
   }
 
   /** Returns the builder of a shape, or `undefined` if the shape is too large or the table is full. */
-  builderOf(names: readonly string[]): Builder | undefined {
-    let path: Path | undefined = this.#root;
+  builderOf(names: readonly string[], prototype?: object): Builder | undefined {
+    let path = prototype === undefined ? this.#root : this.#root.child(prototype);
     for (let i = 0; i < names.length && path !== undefined; i++) path = path.child(names[i]);
-    return path?.builder ?? this.#add(names);
+    return path?.builder ?? this.#add(names, prototype);
   }
 
-  #add(names: readonly string[]): Builder | undefined {
+  #add(names: readonly string[], prototype: object | undefined): Builder | undefined {
+    // An instance gets its properties by assignments, which must not reach a setter or a read-only property.
+    if (prototype !== undefined && names.some((name) => name in prototype)) return undefined;
     if (names.length > MAX_PROPERTIES || names.some((name) => name.length > MAX_NAME_LENGTH))
       return undefined;
     const weight = SHAPE_WEIGHT + names.length;
@@ -100,8 +102,9 @@ export class ShapeTable {
       return undefined;
     }
     let path = this.#root;
-    for (const name of names) path = path.child(name) ?? path.addChild(name);
-    path.builder = shapeBuilder(names);
+    for (const step of prototype === undefined ? names : [prototype, ...names])
+      path = path.child(step) ?? path.addChild(step);
+    path.builder = shapeBuilder(names, prototype);
     this.#weights.set(path.builder, weight);
     this.#weight += weight;
     return path.builder;
@@ -127,25 +130,25 @@ export function buildNext(cursor: Cursor): unknown {
 
 /** Returns false if the process or the `vm` context forbids generating code. */
 export function canGenerateCode(): boolean {
-  return generate(0) !== undefined;
+  return generate(0, { isInstance: false }) !== undefined;
 }
 
 /**
- * An object starts as a copy of a blank one that already has all its properties. The assignments therefore never reach
+ * A plain object starts as a copy of a blank one that already has all its properties. The assignments therefore never reach
  * a setter or a read-only property of Object.prototype, such as `__proto__`.
  */
-function shapeBuilder(names: readonly string[]): Builder {
-  let blank: Record<string, unknown> | undefined;
+function shapeBuilder(names: readonly string[], prototype: object | undefined): Builder {
+  let blank: object | undefined;
   let builds = 0;
   const builder = new Builder((cursor) => {
-    // JSON.parse allocates all properties inside the object, so that a copy takes a single allocation.
-    blank ??= JSON.parse(`{${names.map((name) => `${JSON.stringify(name)}:null`).join()}}`);
+    blank ??= blankOf(names, prototype);
     if (++builds === BUILDS_BEFORE_GENERATING)
-      builder.build = generate(names.length)?.(blank, ...names) ?? builder.build;
+      builder.build =
+        generate(names.length, { isInstance: prototype !== undefined })?.(blank, ...names) ?? builder.build;
     const { slots } = cursor;
     const first = cursor.at + 1;
     cursor.at = first + names.length;
-    const object = { ...blank };
+    const object = prototype === undefined ? { ...blank } : Object.create(prototype);
     for (let i = 0; i < names.length; i++) {
       const slot = slots[first + i];
       object[names[i]] = slot === undefined ? buildNext(cursor) : slot;
@@ -153,6 +156,13 @@ function shapeBuilder(names: readonly string[]): Builder {
     return object;
   });
   return builder;
+}
+
+function blankOf(names: readonly string[], prototype: object | undefined): object {
+  // JSON.parse allocates all properties inside the object, so that a copy takes a single allocation.
+  const blank = JSON.parse(`{${names.map((name) => `${JSON.stringify(name)}:null`).join()}}`);
+  // V8 turns an object into a hash table after a dozen assignments, unless one with the same properties already exists.
+  return prototype === undefined ? blank : Object.create(prototype, Object.getOwnPropertyDescriptors(blank));
 }
 
 let serial = 0;
@@ -163,13 +173,14 @@ let serial = 0;
  */
 function generate(
   properties: number,
+  { isInstance }: { readonly isInstance: boolean },
 ): ((blank: unknown, ...names: string[]) => Builder['build']) | undefined {
   const numbers = Array.from({ length: properties }, (_, i) => i);
   // Without the serial number, V8 would reuse the code of an equal source, along with what it has learned there.
   const source = `'use strict'; // Shape ${serial++}
 const [blank, ${numbers.map((i) => `name${i}`).join()}] = arguments;
 return function buildObject(cursor) {
-const slots = cursor.slots, first = cursor.at + 1, object = { ...blank };
+const slots = cursor.slots, first = cursor.at + 1, object = ${isInstance ? 'Object.create(Object.getPrototypeOf(blank))' : '{ ...blank }'};
 cursor.at = first + ${properties};
 let slot;
 ${numbers.map((i) => `slot = slots[first + ${i}]; object[name${i}] = slot === undefined ? slots[cursor.at].build(cursor) : slot;`).join('\n')}

@@ -12,6 +12,7 @@
  *
  * The JSON of the structured format can be a template too. Each of its marked arrays is then built as the value that it encodes.
  */
+import { prototypeOf } from './classes.js';
 import { arrayBytes, isSmallInteger, primitiveBytes, stringBytes } from './heap-bytes.pure.js';
 import { cloneableBytes, cloneJson } from './json-cloner.pure.js';
 import { Builder, buildNext, canGenerateCode, ShapeTable } from './json-shapes.js';
@@ -160,6 +161,11 @@ class TemplateWriter {
     const [mark, ...items] = list;
     const decode = decoderOf(list);
     if (decode === undefined) return false;
+    const builder = mark === '~Class' ? builderOfInstance(items) : undefined;
+    if (builder !== undefined) {
+      this.#slots.push(builder);
+      return this.#addValues(Object.values(items[1] as object), depth);
+    }
     if (mark !== '~Date' && !PRIMITIVE_MARKS.has(mark)) {
       this.#slots.push(DECODED, decode);
       return this.#addArray(items, depth);
@@ -222,6 +228,14 @@ class TemplateWriter {
   #hasRoom(moreSlots: number): boolean {
     return this.#bytes + arrayBytes(this.#slots.length + moreSlots) <= this.#maxBytes;
   }
+}
+
+/** A shape builds an instance several times as fast as its decoder, but knows no hidden properties. */
+function builderOfInstance([classId, shown, hidden]: readonly unknown[]): Builder | undefined {
+  const names = Object.keys(shown as object);
+  return hidden === undefined && !startsWithInteger(names)
+    ? shapes.builderOf(names, prototypeOf(classId))
+    : undefined;
 }
 
 function isNested(value: unknown): value is object {
