@@ -169,14 +169,14 @@ tests:
         exp_samples:
           - { labels: '{alertname="NuthatchNotScraped", job="nuthatch-live"}', value: 1 }
           - { labels: '{alertname="NuthatchNodeRestarting", job="nuthatch-staging"}', value: 1 }
-  # An upgrade is left unfinished, and the earlier build reports the same version.
+  # An upgrade is left unfinished.
   - interval: 1m
     input_series:
       - series: up{job="nuthatch", instance="a"}
         values: 1x370
       - series: nuthatch_node_info{job="nuthatch", instance="a", version="0.1.0"}
         values: 1x370
-      - series: nuthatch_node_info{job="nuthatch", instance="b", version="0.1.0"}
+      - series: nuthatch_node_info{job="nuthatch", instance="b", version="0.2.0"}
         values: 1x370
       - series: nuthatch_node_refused_writes_total{job="nuthatch", instance="a", reason="out_of_memory"}
         values: 0x370

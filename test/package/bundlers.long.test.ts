@@ -23,7 +23,9 @@ const project = realpathSync(mkdtempSync(join(tmpdir(), 'nuthatch-bundlers-')));
  */
 const application = `
   ${names.map((name, i) => `import * as m${i} from '${name}';`).join('\n')}
-  import { Connection, createCache } from 'nuthatch';
+  import { once } from 'node:events';
+  import { connect } from 'node:net';
+  import { createCache } from 'nuthatch';
   import { followPostgres } from 'nuthatch/postgres';
   import { startTestCluster } from 'nuthatch/testing';
 
@@ -42,10 +44,10 @@ const application = `
 
   async function runScript() {
     const cluster = await startTestCluster({ replicas: 0 });
-    const connection = new Connection({ port: Number(new URL(cluster.urls[0]).port) });
-    await connection.ready();
-    const result = await connection.call(['EVAL', 'return 6 * 7', 0], { deadlineMs: 60_000 });
-    connection.close();
+    const socket = connect(Number(new URL(cluster.urls[0]).port), '127.0.0.1');
+    socket.write('EVAL "return 6 * 7" 0\\r\\n');
+    const result = Number(String(await once(socket, 'data')).slice(1));
+    socket.destroy();
     await cluster.stop();
     return result;
   }

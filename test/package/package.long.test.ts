@@ -174,14 +174,12 @@ test('a CommonJS program reads through the cache', () =>
 
 test('the command, the node and the library report the version in package.json', () => {
   const program = `
-    const { Connection, utf8Text } = require('nuthatch');
-    const connection = new Connection({ port: ${server.port} });
-    const ask = (...words) => connection.call(words, { decode: utf8Text });
-    connection
-      .ready()
-      .then(() => Promise.all([ask('INFO', 'server'), ask('CLIENT', 'LIST')]))
-      .then((texts) => console.log(texts.map(({ body }) => body).join()))
-      .finally(() => connection.close());
+    const cache = require('nuthatch').createCache({ url: '127.0.0.1:${server.port}', deadline: '10s' });
+    cache.ready().then(() => {
+      const socket = require('node:net').connect(${server.port}, '127.0.0.1');
+      socket.on('close', () => cache.close()).pipe(process.stdout);
+      socket.write(['INFO server', 'CLIENT LIST', 'QUIT', ''].join('\\r\\n'));
+    });
   `;
   const texts = runProgram('version.cjs', program);
   const versions = [/nuthatch_version:(\S+)/, /lib-name=nuthatch lib-ver=(\S+)/].map(
@@ -198,16 +196,13 @@ test('the command, the node and the library report the version in package.json',
 
 test('the installed package runs a Lua script', () => {
   const program = `
-    const { Connection } = require('nuthatch');
-    require('nuthatch/server').startNode({ port: 0 }).then(async (node) => {
-      const connection = new Connection({ port: node.port });
-      await connection.ready();
-      console.log(await connection.call(['EVAL', 'return 6 * 7', 0], { deadlineMs: 60_000 }));
-      connection.close();
-      await node.stop();
+    require('nuthatch/server').startNode({ port: 0 }).then((node) => {
+      const socket = require('node:net').connect(node.port, '127.0.0.1');
+      socket.on('close', () => node.stop()).pipe(process.stdout);
+      socket.write('EVAL "return 6 * 7" 0\\r\\nQUIT\\r\\n');
     });
   `;
-  assert.equal(runProgram('script.cjs', program), '42\n');
+  assert.equal(runProgram('script.cjs', program), ':42\r\n+OK\r\n');
 });
 
 for (const [format, line] of [

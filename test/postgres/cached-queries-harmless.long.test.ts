@@ -198,7 +198,10 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
         for (let round = 0; round < 3; round++)
           await query(`SELECT name AS name${test} FROM users WHERE id = $1`, 4);
         await query('ROLLBACK');
-        await s.followed.getOrLoad(test, () => query(`${TEAM_OF_USER} ORDER BY ${'1, '.repeat(test)} 1`, 1));
+        await s.followed.getOrLoad(
+          test,
+          async () => (await query(`${TEAM_OF_USER} ORDER BY ${'1, '.repeat(test)} 1`, 1)).rows,
+        );
       }
       assert.deepEqual(
         [pool.totalCount, acquired, await s.shop.sql('SELECT FROM users WHERE id = 4')],

@@ -40,6 +40,11 @@ const ACCEPTED: readonly (readonly [RegExp, string])[] = [
   // A release may remove what the previous one has marked as deprecated.
   [/^export \{[^}]*\} from '\.\/deprecated\/.*\n/gm, ''],
   [/(interface NearStats \{[^}]*?) *readonly staleHits: number;\n/g, '$1'],
+  // Only the library creates statistics, so a field may become required.
+  [/\breadonly (servedFromMemory|channel)\?:/g, 'readonly $1:'],
+  // The type of a read differs only where it was wrong, which is for the parts of a value that have toJSON.
+  [/^(export type Restored<T> =).*;/gm, '$1 T;'],
+  [/ & ResultCheck<.*?>>>/g, ''],
   // These members have internal types, which no module exports.
   [/(\bclass Cache\b[\s\S]*?constructor)\([\s\S]*?\);/g, '$1(...args: any[]);'],
   [/\b(store|leases|news|feedServers)(\??): (?:Store|LoadLeases|NewsServers|FeedServers);/g, '$1$2: any;'],

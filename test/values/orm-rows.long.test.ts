@@ -71,7 +71,7 @@ test(
       'class-transformer',
     ];
     assert.deepEqual(await loads(), all);
-    // The second process has to load the classes that are not registered.
-    assert.deepEqual(await loads(), ['TypeORM', 'MikroORM']);
+    // The second process has to load the classes that neither it nor TypeORM has registered.
+    assert.deepEqual(await loads(), ['MikroORM']);
   },
 );

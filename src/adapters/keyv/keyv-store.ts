@@ -58,7 +58,7 @@ export interface KeyvStore {
  * @param options The options of the store.
  * @throws {ClientError} `ARGUMENT` if `cache` is not a cache, or `OPTIONS` if an option is invalid.
  * @example
- * const keyv = new Keyv(createKeyvStore(createCache('redis://localhost:6379')));
+ * const keyv = new Keyv({ store: createKeyvStore(cache), serialize: undefined, deserialize: undefined });
  * await keyv.set('greeting', 'Hello', 60_000);
  */
 export function createKeyvStore(cache: Cache, options: KeyvStoreOptions = {}): KeyvStore {

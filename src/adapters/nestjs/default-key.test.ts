@@ -65,6 +65,7 @@ test('different arguments have different keys', () => {
     ['https://example.com/'],
     [new Day('UTC')],
     [new Day('Asia/Tokyo')],
+    ...[1, 2].map((id) => [Object.assign(new Day('UTC'), { calendar: new Map([[id, new Day('UTC')]]) })]),
     [],
   ];
   assert.equal(new Set(calls.map((args) => keyOf(...args))).size, calls.length);
@@ -85,7 +86,6 @@ test('an argument whose contents cannot be written out is an error', () => {
     /a/,
     new Array(1),
     Object.assign([1], { total: 2 }),
-    { toJSON: () => 1, hidden: new Map() },
     () => {},
     Symbol(),
     new (class extends Tenant {})(),

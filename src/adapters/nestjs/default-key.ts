@@ -4,13 +4,21 @@
  * method whose result may depend on its instance. Even the order of properties counts, because it is the sort order for many ORMs.
  */
 import { createHash } from 'node:crypto';
-import { types } from 'node:util';
+import { inspect, types } from 'node:util';
 import { type Cache, ClientError } from '../../client/index.js';
 import { shown } from '../check-options.js';
 
 /** This limit also stops arguments that refer to themselves. */
 const MAX_DEPTH = 16;
 const REMEDY = 'Set the key option of @Cached().';
+/** Below this depth, a date has the tables of its locale, and a document has its connection. */
+const WHOLE_STATE = {
+  depth: 4,
+  showHidden: true,
+  customInspect: false,
+  maxArrayLength: null,
+  maxStringLength: null,
+};
 
 /** The class that uses each name, for each cache. */
 const owners = new WeakMap<Cache, Map<string, unknown>>();
@@ -102,7 +110,7 @@ function objectText(value: object, name: string, depth: number): string | undefi
   }
   if (types.isUint8Array(value)) return `${type}("${Buffer.from(value).toString('hex')}")`;
   if ('toJSON' in value && typeof value.toJSON === 'function')
-    return `${type}(${textOf(value.toJSON(), name, depth)})${stateText(value, name, depth)}`;
+    return `${type}(${textOf(value.toJSON(), name, depth)})${stateText(value)}`;
   if (!isData(value)) return undefined;
   const texts = Object.entries(value).map(
     ([key, item]) => ` ${JSON.stringify(key)}: ${textOf(item, name, depth)}`,
@@ -111,14 +119,9 @@ function objectText(value: object, name: string, depth: number): string | undefi
 }
 
 /** `toJSON` may leave out properties that decide the result, such as a time zone. They are hashed, because they may be secret. */
-function stateText(value: object, name: string, depth: number): string {
-  const state = Reflect.ownKeys(value)
-    .map((key) => [String(key), Reflect.get(value, key)])
-    .filter(([, item]) => typeof item !== 'function');
-  if (state.length === 0) return '';
-  return `#${createHash('sha256')
-    .update(listText(state, name, depth))
-    .digest('base64url')}`;
+function stateText(value: object): string {
+  if (Reflect.ownKeys(value).length === 0) return '';
+  return `#${createHash('sha256').update(inspect(value, WHOLE_STATE)).digest('base64url')}`;
 }
 
 /** True for plain objects and DTOs. An object with methods, such as a Map, may have state that its properties do not show. */

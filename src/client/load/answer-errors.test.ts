@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'vitest';
 import type { KeysFailed } from '../batch/keys-failed.js';
 import { CacheWorld, read } from '../cache-world.testkit.js';
+import { isAnswer } from './answer-errors.js';
 
 class Revoked extends Error {}
 
@@ -67,4 +68,31 @@ test('a process that waits for a denied load gets no stale value either', async 
   const deny = (): Promise<never> => world.after(50, () => Promise.reject(answers[0])).then();
   const calls = caches.map((cache) => cache.getOrLoad('k', deny).catch((error) => error));
   assert.deepEqual(await read(world, Promise.all(calls)), Array(6).fill(answers[0]));
+});
+
+test('the denials of common clients are answers, but the errors of a broken process are not', () => {
+  const countsAsAnswer = ([message, fields]: readonly [string, object]): boolean =>
+    isAnswer(Object.assign(new Error(message), fields), { unsharedErrors: undefined });
+  const denials = [
+    ['7 PERMISSION_DENIED: No.', { code: 7 }],
+    ['16 UNAUTHENTICATED: No.', { code: 16 }],
+    ['No.', { $metadata: { httpStatusCode: 403 } }],
+    ['No.', { extensions: { code: 'FORBIDDEN' } }],
+    ['No.', { data: { httpStatus: 404 } }],
+    ['No.', { code: 'permission-denied' }],
+    ['No.', { code: 403 }],
+    ['No.', { name: 'AccessDeniedError' }],
+    ['Forbidden', {}],
+  ] as const;
+  const failures = [
+    ['14 UNAVAILABLE: No connection.', { code: 14 }],
+    ['Bucket not found.', { $metadata: { httpStatusCode: 503 } }],
+    ['Cannot find module.', { code: 'ERR_MODULE_NOT_FOUND' }],
+    ['getaddrinfo ENOTFOUND db', { code: 'ENOTFOUND' }],
+    ['EACCES: permission denied', { code: 'EACCES' }],
+    ['Access denied for user.', { code: 'ER_ACCESS_DENIED_ERROR' }],
+    ['Tenant or user not found', { code: 'XX000', severity: 'FATAL' }],
+  ] as const;
+  assert.deepEqual(denials.filter(countsAsAnswer), denials);
+  assert.deepEqual(failures.filter(countsAsAnswer), []);
 });

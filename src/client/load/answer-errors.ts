@@ -17,11 +17,14 @@ const STATUSES_OF_REDIRECTS: readonly unknown[] = [301, 302, 303, 307, 308];
 const DIGEST_OF_NEXT = /^(NEXT_[A-Z_]+|DYNAMIC_SERVER_USAGE|HANGING_PROMISE_REJECTION)\b/;
 /**
  * Matches the classes, names and codes with which applications and ORMs report a missing row, a missing permission or invalid
- * input, such as NoSuchUser, EntityNotFoundError and Prisma's P2025. It does not match ENOTFOUND, which is a failure of DNS.
+ * input, such as NoSuchUser, EntityNotFoundError and Prisma's P2025.
  */
-const NAME_OF_REFUSAL =
-  /(?<!^E)not_?found|no_?such|(no|empty)_?result|^P2025$|forbidden|permission_?denied|unauthori[sz]ed|validation|bad_?request/i;
-const MESSAGE_OF_NOT_FOUND = /\bnot found\b/i;
+const NAME_OF_REFUSAL = /no_?such|(no|empty)_?result|^P2025$|validation|bad_?request/i;
+/** These words also count in a message, which is where gRPC has them. */
+const WORDS_OF_REFUSAL =
+  /not[-_ ]?found|forbidden|(permission|access)[-_ ]?denied|unauthori[sz]ed|unauthenticated/i;
+/** The system, the module loader and the login of MySQL use the same words for a process that is broken, as in ENOTFOUND. */
+const CODE_OF_FAILURE = /^(E[A-Z]+|(ERR_)?MODULE_NOT_FOUND|ER_\w*ACCESS_DENIED\w*)$/;
 
 /** Returns true if the error is an answer. A loader may throw any value, not only an Error. */
 export function isAnswer(
@@ -40,14 +43,22 @@ function isKnownAnswer(error: unknown, causesLeft: number): boolean {
   // The messages of the library quote keys, which may contain any words.
   if (error instanceof ClientError && error.code !== 'KEYS_FAILED') return false;
   const thrown = Object(error);
-  // got and ky keep the status in `response`, and Boom keeps it in `output`.
-  const status = httpStatusOf(error) ?? httpStatusOf(thrown.response) ?? httpStatusOf(thrown.output);
+  // PostgreSQL and its poolers refuse a connection with this severity.
+  if (CODE_OF_FAILURE.test(thrown.code) || thrown.severity === 'FATAL') return false;
+  const status = statusOf(thrown);
   if (status !== undefined) return status < 500 && !STATUSES_OF_OVERLOAD.includes(status);
   if (STATUSES_OF_REDIRECTS.includes(thrown.status) || DIGEST_OF_NEXT.test(thrown.digest)) return true;
-  if ([...classNamesOf(thrown), thrown.name, thrown.code].some((name) => NAME_OF_REFUSAL.test(name)))
-    return true;
-  if (MESSAGE_OF_NOT_FOUND.test(thrown.message ?? error)) return true;
+  const names = [...classNamesOf(thrown), thrown.name, thrown.code, thrown.extensions?.code];
+  if (names.some((name) => NAME_OF_REFUSAL.test(name))) return true;
+  if ([...names, thrown.message ?? error].some((text) => WORDS_OF_REFUSAL.test(text))) return true;
   return causesLeft > 0 && thrown.cause !== undefined && isKnownAnswer(thrown.cause, causesLeft - 1);
+}
+
+/** got and ky keep the status in `response`, Boom in `output`, the SDK of AWS in `$metadata`, tRPC in `data`, and Google in `code`. */
+function statusOf(error: Record<string, Record<string, unknown> | undefined>): number | undefined {
+  const { response, output, $metadata, data, code } = error;
+  const statuses = [$metadata?.httpStatusCode, data?.httpStatus, code].map((status) => ({ status }));
+  return [error, response, output, ...statuses].map(httpStatusOf).find((status) => status !== undefined);
 }
 
 /** Returns the name of an error's class, and those of the classes that it extends. */

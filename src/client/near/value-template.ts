@@ -1,10 +1,13 @@
 /** Prepares a value so that each reader of the near cache can get a clone of it. */
 
 import { decodeOrString, ownData, type Serializer } from '../../engines/index.js';
+import { classesIn } from '../values/class-ids.js';
+import { hasMark } from '../values/marks.js';
 import { builtInTemplateOf, isBuiltIn } from '../values/stored-value.js';
 
 /** The memory overhead of the object that wraps a serialized value. */
 const WRAPPER_BYTES = 64;
+const NO_CLASSES: readonly unknown[] = [];
 
 export interface ValueTemplate {
   /** The size of the template on the heap. */
@@ -42,10 +45,13 @@ export function isObject(value: unknown): value is object {
 class SerializedValue implements ValueTemplate {
   readonly #data: string | Uint8Array;
   readonly #serializer: Serializer;
+  /** It keeps the classes of the value from being forgotten. */
+  readonly classes: readonly unknown[];
 
   constructor(data: string | Uint8Array, serializer: Serializer) {
     this.#data = data;
     this.#serializer = serializer;
+    this.classes = typeof data === 'string' && hasMark(data) ? classesIn(data) : NO_CLASSES;
   }
 
   get bytes(): number {

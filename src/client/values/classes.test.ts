@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { EventEmitter } from 'node:events';
 import { transformSync } from 'esbuild';
 import { test } from 'vitest';
-import { registerClass } from './classes.js';
+import { registerClass } from './class-ids.js';
 import { structuredSerializer } from './structured-serializer.js';
 
 const { encode, decode } = structuredSerializer;
@@ -74,21 +74,34 @@ test('subclasses of built-in classes keep their class, their contents and their 
   for (const value of values) assert.deepEqual(roundTrip(value), value);
 });
 
-test('refuses an instance with state that is not in its properties, however the class was compiled', () => {
+test('refuses an instance with state that is not in its properties, however the class was compiled', async () => {
   const source = 'class Vault { #pin = 7; get pin() { return this.#pin; } }; class Safe extends Vault {}';
-  const compiled = ['es2022', 'es2021'].map((target) => transformSync(source, { target }).code);
-  const byHand = 'const pins = new WeakMap(); class Safe { constructor() { pins.set(this, 7); } }';
+  const compiled = ['es2022', 'es2021'].flatMap((target) =>
+    [false, true].map(
+      (minify) => transformSync(`${source}; found = Safe`, { target, minify, format: 'iife' }).code,
+    ),
+  );
+  const byHand =
+    'const pins = new WeakMap(); class Safe { constructor() { pins.set(this, 7); } }; found = Safe';
   for (const code of [...compiled, byHand]) {
-    const safe = new Function(`${code}; return new Safe();`)();
+    const safe = new Function(`let found; ${code}; return new found();`)();
     assert.throws(() => encode({ safes: [safe] }), {
-      message: /^The value at the path safes\[0\] is an instance of Safe with private fields, .* toJSON/,
+      message: /^The value at the path safes\[0\] is an instance of \w+ with private fields, .* toJSON/,
     });
   }
   class Bound {
     readonly greet = (): string => 'Hello';
   }
   const others = [
-    ...[new Bound(), new EventEmitter(), new URLSearchParams('a=1'), new Headers(), new Blob([])],
+    await crypto.subtle.generateKey({ name: 'HMAC', hash: 'SHA-256' }, false, ['sign']),
+    ...[
+      new Bound(),
+      new EventEmitter(),
+      new URLSearchParams('a=1'),
+      new Headers(),
+      new Blob([]),
+      new Proxy(new Map(), {}),
+    ],
     ...[
       new Intl.Locale('en'),
       new WeakRef({}),
@@ -100,28 +113,42 @@ test('refuses an instance with state that is not in its properties, however the 
   for (const other of others) assert.throws(() => encode(other), /which cannot be stored/);
 });
 
-test('two classes with one name are told apart by their source, or else refused until they are registered', () => {
-  const Short = class Twin {
-    readonly id = 1;
-  };
-  const Long = class Twin {
-    readonly id = 1n;
-  };
-  assert.deepEqual(roundTrip([new Short(), new Long()]), [new Short(), new Long()]);
+test('refuses an instance whose class reads a field in which toJSON would replace an object', () => {
+  const time = { valueOf: () => 7, toJSON: () => '1970-01-01' };
+  class Row {
+    readonly at: object;
+    constructor(given: { at: object }) {
+      this.at = given.at;
+    }
+  }
+  class Token extends Row {
+    get isExpired(): boolean {
+      return Number(this.at) < 9;
+    }
+  }
+  class Order extends Row {
+    describe(): string {
+      const { at } = this;
+      return String(at);
+    }
+  }
+  assert.deepEqual(roundTrip(new Row({ at: time })).at, '1970-01-01');
+  assert.ok(roundTrip(new Token({ at: new Date(7) })).isExpired);
+  for (const value of [new Token({ at: time }), new Order({ at: [{ time }] })])
+    assert.throws(() => encode([value]), /path \[0\]\.at is a field that \w+ reads, .* Keep a Date/);
+});
 
+test('two classes with the same name and source are told apart', () => {
   const [First, Second] = [0, 1].map(() => class View {});
-  const text = encode(new First());
-  assert.throws(() => encode([new Second()]), /path \[0\] is an instance of a second class .* registerClass/);
-  registerClass('the second view', Second);
-  assert.ok(roundTrip(new Second()) instanceof Second);
-  assert.ok(decode(text) instanceof First);
+  const [first, second] = roundTrip([new First(), new Second()]);
+  assert.ok(first instanceof First && second instanceof Second);
 });
 
 test('a process reads only the classes that it has stored or registered', () => {
   const text = '~["~Class","Invoice",{"id":7}]';
   assert.throws(
     () => decode(text),
-    /does not know the class Invoice\. .* registerClass\('Invoice', Invoice\)/,
+    /has not learned the class Invoice, .* registerClass\('Invoice', Invoice\)/,
   );
   for (const Invoice of [0, 1].map(() => class Invoice {})) {
     registerClass('Invoice', Invoice);

@@ -1,122 +1,63 @@
 /**
- * Decides whether the instances of a class can be restored, and gives each such class an ID.
+ * Decides whether the instances of a class can be restored.
  *
  * An instance is restored from its prototype and its own properties, without running its constructor. State that is kept
  * anywhere else would be lost. JavaScript offers no way to list private fields, so the source of the class is searched for them.
- *
- * An ID is the name of the class with a digest of its source, or the name that was passed to `registerClass`. A process can
- * read only the IDs that it has written or registered itself, so stored data never chooses among other classes.
  */
-import { createHash } from 'node:crypto';
-import { ClientError, processWide, shown } from '../../engines/index.js';
 import { Unstorable } from './unstorable.js';
 
-/** Only a program that generates classes reaches this limit. They cannot be forgotten, or another class could take their ID. */
-const MAX_CLASSES = 10_000;
-const DIGEST_CHARS = 8;
 const USE_PLAIN_DATA = 'Store plain data instead, or give the class a toJSON method that returns it.';
 
 const PRIVATE_NAME = /\.(#[\p{ID_Start}_$][\p{ID_Continue}$]*)/gu;
 /** Compilers replace private fields with helper functions or a WeakMap, and some authors use a WeakMap themselves. */
 const PRIVATE_STATE = /_(class_?)?private\w*\)?\(this\b|(?<!\bReflect)\.[gs]et\(this[,)]/i;
+/** After minification, such a helper and its WeakMap have short names. A public field has a string in place of the WeakMap. */
+const MINIFIED_PRIVATE_STATE = /^class\b.*(?<![\w$.])[\w$]{1,2}\(this,[a-z_$][\w$]?[,)]/is;
 const NATIVE = /\{\s*\[native code\]\s*\}$/;
-/** The built-in classes whose subclasses can be restored. */
-const BASES = /^(Array|Map|Set|Date|\w*Error)$/;
-
-/** Only this type also accepts a class whose constructor is private. */
-type Class = Function;
-
-const known = processWide('classes', () => ({
-  ids: new WeakMap<object, string>(),
-  prototypes: new Map<string, object>(),
-}));
-const facts = new WeakMap<object, ClassFacts>();
+/** The built-in classes, besides errors, whose subclasses can be restored. */
+const BASES = /^(Array|Map|Set|Date)$/;
 
 interface ClassFacts {
-  /** The source of the class and of its base classes. */
+  /** The source of the class and of its base classes, with that of their methods. */
   readonly source: string;
+  /** True if it extends one of `BASES`. */
+  readonly hasBase: boolean;
   /** The reason why its instances cannot be restored, if there is one. */
   readonly obstacle: string | undefined;
 }
 
-/** Thrown for stored data with an instance of a class that this process has neither stored nor registered. */
-export class UnknownClass extends TypeError {
-  constructor(id: string) {
-    const [name] = id.split('#');
-    super(
-      `This process does not know the class ${id}. To read its instances without having stored one, call registerClass('${name}', ${name}) in every process.`,
-    );
-  }
+const facts = new WeakMap<object, ClassFacts>();
+
+/**
+ * @param hasContents True if the instance really is an array, a Map, a Set or a date. A proxy of a Map, for example, is not.
+ * @throws {Unstorable} If the instance has state outside its own properties, or in properties that are symbols.
+ */
+export function checkRestorable(instance: object, prototype: object, { hasContents = false } = {}): void {
+  const { hasBase, obstacle } = factsOf(prototype);
+  const reason =
+    obstacle ??
+    (hasBase && !hasContents ? 'with internal state' : undefined) ??
+    (Object.getOwnPropertySymbols(instance).length > 0 ? 'with a symbol as a property' : undefined);
+  if (reason !== undefined)
+    throw new Unstorable(`an instance of ${nameOf(prototype)} ${reason}`, USE_PLAIN_DATA);
 }
 
 /**
- * Gives a class the name under which its instances are stored. Call it in every process, before the cache is used.
+ * Call this for a field in which `toJSON` has replaced an object. A getter that compares a restored string with a time, for
+ * example, would silently give another result.
  *
- * Without this call, a process knows a class only after it has stored an instance, and treats values with unknown classes as
- * missing. That costs each process one more load, and every change to the source of the class makes it unknown again. You
- * need this function if a process only reads the instances, or if two classes have the same name and source.
- *
- * @param name A name that no other class has. If a hot reload registers it again, the new class takes over.
- * @param type The class.
- * @throws {ClientError} `ARGUMENT` if the name is invalid or belongs to another class, or if `type` is not a class.
- * @example
- * registerClass('User', User);
- * const user = await cache.get<User>('user:7');
+ * @throws {Unstorable} If the class reads that field.
  */
-export function registerClass(name: string, type: Class): void {
-  if (typeof name !== 'string' || !/^[^#]{1,200}$/.test(name))
-    throw new ClientError(
-      'ARGUMENT',
-      `The name of a class must have 1 to 200 characters and no '#', but is ${shown(name)}. Call registerClass('User', User).`,
-    );
-  if (typeof type !== 'function' || typeof type.prototype !== 'object')
-    throw new ClientError(
-      'ARGUMENT',
-      `registerClass expects a class for '${name}', but received ${shown(type)}.`,
-    );
-  const previous = known.prototypes.get(name)?.constructor.name ?? type.name;
-  if (previous !== type.name)
-    throw new ClientError(
-      'ARGUMENT',
-      `The name '${name}' already belongs to the class ${previous}. Choose another name for ${type.name}.`,
-    );
-  known.ids.set(type.prototype, name);
-  known.prototypes.set(name, type.prototype);
-}
-
-/** Returns the ID of a class. From now on, this process can read its instances. */
-export function classIdOf(prototype: object): string {
-  let id = known.ids.get(prototype);
-  if (id !== undefined) return id;
-  const name = nameOf(prototype);
-  id = `${name}#${createHash('sha256').update(factsOf(prototype).source).digest('hex').slice(0, DIGEST_CHARS)}`;
-  if (known.prototypes.has(id))
+export function checkIsUnread(prototype: object, field: string): void {
+  const name = field.replace(/\W/g, '\\$&');
+  const reads = new RegExp(
+    `this\\??\\.${name}(?![\\w$]|\\s*=[^=])|[{,]\\s*${name}\\b[^{};]*\\}\\s*=\\s*_?this\\b`,
+  );
+  if (reads.test(factsOf(prototype).source))
     throw new Unstorable(
-      `an instance of a second class with the name and the source of ${name}`,
-      `Give each of them its own name with registerClass(name, ${name}). If a hot reload has defined the class again, put that call after its definition.`,
+      `a field that ${nameOf(prototype)} reads, and in which toJSON would replace an object`,
+      `Keep a Date, a string or a number there, or give ${nameOf(prototype)} a toJSON method.`,
     );
-  if (known.prototypes.size >= MAX_CLASSES)
-    throw new Unstorable(
-      `an instance of ${name}, beyond the limit of ${MAX_CLASSES} classes`,
-      USE_PLAIN_DATA,
-    );
-  known.ids.set(prototype, id);
-  known.prototypes.set(id, prototype);
-  return id;
-}
-
-export function prototypeOf(id: unknown): object {
-  const prototype = known.prototypes.get(id as string);
-  if (prototype === undefined) throw new UnknownClass(String(id));
-  return prototype;
-}
-
-/** @throws {Unstorable} If the instance has state outside its own properties, or in properties that are symbols. */
-export function checkRestorable(instance: object, prototype: object): void {
-  const hasSymbols = Object.getOwnPropertySymbols(instance).length > 0;
-  const obstacle = factsOf(prototype).obstacle ?? (hasSymbols ? 'with a symbol as a property' : undefined);
-  if (obstacle !== undefined)
-    throw new Unstorable(`an instance of ${nameOf(prototype)} ${obstacle}`, USE_PLAIN_DATA);
 }
 
 /** Returns true if the class itself has a `toJSON` method, which is therefore part of its type. A framework may add one later. */
@@ -145,20 +86,36 @@ function factsOf(prototype: object): ClassFacts {
 }
 
 function examine(prototype: object): ClassFacts {
-  let source = '';
+  let [source, hasBase] = ['', false];
   for (let level = prototype; !isRootPrototype(level); level = Object.getPrototypeOf(level)) {
-    if (!Object.hasOwn(level, 'constructor') || typeof level.constructor !== 'function')
-      return { source, obstacle: 'whose prototype belongs to no class' };
-    const own = Function.prototype.toString.call(level.constructor);
-    if (!NATIVE.test(own)) source += own;
-    else if (!BASES.test(level.constructor.name)) return { source, obstacle: 'with internal state' };
+    const type = Object.getOwnPropertyDescriptor(level, 'constructor')?.value;
+    if (typeof type !== 'function')
+      return { source, hasBase, obstacle: 'whose prototype belongs to no class' };
+    if (!isOfPlatform(type)) source += sourceOf(type);
+    else if (BASES.test(type.name)) hasBase = true;
+    else if (!type.name.endsWith('Error')) return { source, hasBase, obstacle: 'with internal state' };
   }
-  return { source, obstacle: hasPrivateState(source) ? 'with private fields' : undefined };
+  return { source, hasBase, obstacle: hasPrivateState(source) ? 'with private fields' : undefined };
+}
+
+/** Node.js implements some classes of the web in JavaScript, such as `CryptoKey`, and keeps their state out of sight. */
+function isOfPlatform(type: Function): boolean {
+  if (NATIVE.test(Function.prototype.toString.call(type))) return true;
+  return Symbol.toStringTag in type.prototype && Reflect.get(globalThis, type.name) === type;
+}
+
+/** Without the `class` syntax, the methods are not part of the constructor's source. */
+function sourceOf(type: Function): string {
+  const source = Function.prototype.toString.call(type);
+  if (source.startsWith('class')) return source;
+  const members = Object.values(Object.getOwnPropertyDescriptors(type.prototype));
+  return members
+    .flatMap(({ value, get }) => [value, get].filter((one) => typeof one === 'function'))
+    .join('\n');
 }
 
 function hasPrivateState(source: string): boolean {
+  if (PRIVATE_STATE.test(source) || MINIFIED_PRIVATE_STATE.test(source)) return true;
   const statics = new Set(source.match(/(?<=\bstatic\s+(?:(?:async|get|set)\s+)?)#[\p{ID_Continue}$]+/gu));
-  return (
-    PRIVATE_STATE.test(source) || [...source.matchAll(PRIVATE_NAME)].some(([, name]) => !statics.has(name))
-  );
+  return [...source.matchAll(PRIVATE_NAME)].some(([, name]) => !statics.has(name));
 }

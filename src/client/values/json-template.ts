@@ -12,7 +12,7 @@
  *
  * The JSON of the structured format can be a template too. Each of its marked arrays is then built as the value that it encodes.
  */
-import { prototypeOf } from './classes.js';
+import { classesIn, prototypeOf } from './class-ids.js';
 import { arrayBytes, isSmallInteger, primitiveBytes, stringBytes } from './heap-bytes.pure.js';
 import { cloneableBytes, cloneJson } from './json-cloner.pure.js';
 import { Builder, buildNext, canGenerateCode, ShapeTable } from './json-shapes.js';
@@ -54,7 +54,7 @@ export function templateOf(value: object, maxBytes: number): JsonTemplate | unde
 /** Works like `templateOf` for marked data that has been decoded before. An instance that occurs twice also prevents a template. */
 export function markedTemplateOf(text: string, maxBytes: number): JsonTemplate | undefined {
   const writer = new TemplateWriter(maxBytes, { decodesMarks: true });
-  return writer.add(parseMarked(text) as object, 0) ? writer.finish() : undefined;
+  return writer.add(parseMarked(text) as object, 0) ? writer.finish(classesIn(text)) : undefined;
 }
 
 class Template implements JsonTemplate {
@@ -152,7 +152,9 @@ class TemplateWriter {
     return true;
   }
 
-  finish(): Template {
+  /** @param retained These values are only kept alive. */
+  finish(retained: readonly unknown[] = []): Template {
+    this.#slots.push(...retained);
     // An array that has grown has spare capacity, and its copy has none.
     return new Template(this.#slots.slice(), this.#bytes + arrayBytes(this.#slots.length));
   }

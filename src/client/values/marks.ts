@@ -13,9 +13,12 @@ export function isMarked(list: readonly unknown[]): list is MarkedArray {
   return typeof list[0] === 'string' && hasMark(list[0]);
 }
 
-/** Returns true if encoded data contains an instance of a class. Quotes inside strings are escaped, so no string can match. */
-export function hasInstances(text: string): boolean {
-  return /\["~(Class|Subclass|Entity)"/.test(text);
+/** Returns the IDs of the classes in encoded data. Quotes inside strings are escaped, so no string can match. */
+export function classIdsIn(text: string): string[] {
+  const marks = text.matchAll(
+    /\["~(?:Class|Subclass|Entity|Collection|ScalarReference)",("(?:[^"\\]|\\.)*")/g,
+  );
+  return [...new Set(Array.from(marks, ([, id]) => id))].map((id) => JSON.parse(id));
 }
 
 /** The error classes that every process knows. */

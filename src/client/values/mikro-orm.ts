@@ -3,7 +3,8 @@
  * every entity, keeps its state in a hidden helper that refers to the entity manager, and wraps relations in classes with private
  * fields. A restored entity has the same properties and relations, and serializes to the same JSON, but has no entity manager.
  */
-import { classIdOf, declaresToJson, prototypeOf } from './classes.js';
+import { classIdOf, prototypeOf } from './class-ids.js';
+import { declaresToJson } from './classes.js';
 
 interface Entity {
   readonly __baseEntity?: boolean;

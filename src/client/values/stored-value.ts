@@ -13,7 +13,7 @@
  * A value that the schema of a part rejects is treated as missing too, whoever stored it.
  */
 
-import { isUint8Array } from '../../base/index.js';
+import { type BoundedMap, isUint8Array } from '../../base/index.js';
 import {
   type Answer,
   asRead,
@@ -33,7 +33,7 @@ import {
 import { refreshLeadMs } from '../freshness/early-refresh.pure.js';
 import { type GracePeriods, retainedMs } from '../freshness/stale-values.pure.js';
 import type { Reporter } from '../observe/reporter.js';
-import { UnknownClass } from './classes.js';
+import { replacing, UnknownClass } from './class-ids.js';
 import { cloneJson } from './json-cloner.pure.js';
 import { type JsonTemplate, markedTemplateOf, templateOf } from './json-template.js';
 import { hasMark } from './marks.js';
@@ -53,6 +53,8 @@ export interface ValueCodec {
   readonly decodes: boolean;
   /** It exists only for `jsonSerializer`. */
   readonly losses: ValueLosses | undefined;
+  /** For each key whose value had an unknown class, the IDs in that value. The next value of the key shows what they mean. */
+  readonly unknownClasses: BoundedMap<string, readonly string[]>;
   readonly reporter: Reporter;
   /**
    * The longest lifetime that this cache has given to any value. It includes the period in which the value may be
@@ -319,7 +321,9 @@ export function noteUnreadable(
   schema: Schema | undefined,
 ): void {
   const key = codec.reporter.keyOf(name);
-  codec.reporter.cacheError('read', key, unreadableError(codec, key, answer, schema));
+  const error = unreadableError(codec, key, answer, schema);
+  if (error.cause instanceof UnknownClass) codec.unknownClasses.set(key, error.cause.ids);
+  codec.reporter.cacheError('read', key, error);
 }
 
 /** Works like `noteUnreadable` for a value that is about to be reloaded. An unknown class is no error, since the load introduces it. */
@@ -331,7 +335,8 @@ export function noteReloaded(
 ): void {
   const key = codec.reporter.keyOf(name);
   const error = unreadableError(codec, key, answer, schema);
-  if (!(error.cause instanceof UnknownClass)) codec.reporter.cacheError('read', key, error);
+  if (error.cause instanceof UnknownClass) codec.unknownClasses.set(key, error.cause.ids);
+  else codec.reporter.cacheError('read', key, error);
 }
 
 export function storedAs({ serializer }: ValueCodec, { data, isAbsent }: Payload): Stored {
@@ -358,7 +363,12 @@ export function encodeLoaded(
   const { serializer } = codec;
   const { value, isAbsent, loadMs, tags } = loaded;
   codec.longestMs = Math.max(codec.longestMs, retainedMs(loaded.ttlMs, grace));
-  const { stored, data } = roundTrip(serializer, key, loaded);
+  const unknownIds = codec.unknownClasses.get(key);
+  const { stored, data } =
+    unknownIds === undefined
+      ? roundTrip(serializer, key, loaded)
+      : replacing(unknownIds, () => roundTrip(serializer, key, loaded));
+  if (unknownIds !== undefined) codec.unknownClasses.delete(key);
   // The load time must be at least 1 ms, because 0 marks values that were not stored by a cache.
   const leadMs = Math.max(1, Math.ceil(refreshLeadMs(loadMs, freshMs)));
   if (!isAbsent) codec.losses?.stored(key, value);

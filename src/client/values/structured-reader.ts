@@ -1,6 +1,6 @@
 /** Reads the marked data of the format that structured-serializer.ts describes. */
-import { prototypeOf } from './classes.js';
-import { ERROR_TYPES, isMarked, MARK, type MarkedArray, VIEW_TYPES } from './marks.js';
+import { prototypeOf, UnknownClass } from './class-ids.js';
+import { classIdsIn, ERROR_TYPES, isMarked, MARK, type MarkedArray, VIEW_TYPES } from './marks.js';
 import { restoreState, WRAPPER_DECODERS } from './mikro-orm.js';
 
 /** Creates a value from the items of its marked array, which have already been decoded. It may reuse them. */
@@ -9,10 +9,15 @@ export type Decoder = (items: unknown[]) => unknown;
 /** Throws for an unknown type, which a newer version of the serializer may have written, and for an unknown class. */
 export function readMarked(text: string): unknown {
   const reader = new Reader();
-  const value = reader.read(parseMarked(text));
-  // Another program may store a string such as '~5'.
-  if (!reader.hasMarks) throw new TypeError(`The data starts with ${MARK}, but has no marked array.`);
-  return value;
+  try {
+    const value = reader.read(parseMarked(text));
+    // Another program may store a string such as '~5'.
+    if (!reader.hasMarks) throw new TypeError(`The data starts with ${MARK}, but has no marked array.`);
+    return value;
+  } catch (error) {
+    if (error instanceof UnknownClass) error.ids = classIdsIn(text);
+    throw error;
+  }
 }
 
 /** Returns the JSON of marked data, in which the marked arrays are not decoded yet. */
@@ -47,7 +52,7 @@ class Reader {
     if (mark === '~Ref' && Object.hasOwn(this.#instances, first as number))
       return this.#instances[first as number];
     // The object of the members becomes the instance. It exists before they are decoded, because they may refer to it.
-    if (mark === '~Class' || mark === '~Entity') this.#instances.push(asInstance(members, first));
+    if (mark === '~Class' || mark === '~Entity') this.#instances.push(asInstance(members, first, members));
     const decode = decoderOf(list);
     if (decode === undefined)
       throw new TypeError(`This version of the serializer does not support the type ${mark.slice(1)}.`);
@@ -79,15 +84,16 @@ const decodersByName: Record<string, Decoder> = {
     VIEW_TYPES.map((View) => [View.name, ([text]: unknown[]) => new View(bytesOf(text))]),
   ),
   Object: ([members]) => Object.setPrototypeOf(members, null),
+  Hidden: ([shown, hidden]) => define(shown as object, hidden, { enumerable: false }),
   Class: ([id, shown, hidden]) => define(asInstance(shown, id), hidden, { enumerable: false }),
-  Subclass: ([id, base, shown, hidden]) => withMembers(asInstance(base, id), shown, hidden),
+  Subclass: ([id, base, shown, hidden]) => withMembers(asInstance(base, id, shown), shown, hidden),
   Entity: ([id, shown, state]) => restoreState(asInstance(shown, id), state as unknown[]),
   ...WRAPPER_DECODERS,
 };
 const decoders = new Map(Object.entries(decodersByName).map(([name, decode]) => [MARK + name, decode]));
 
-function asInstance(object: unknown, classId: unknown): object {
-  return Object.setPrototypeOf(object, prototypeOf(classId));
+function asInstance(object: unknown, classId: unknown, membersToCheck?: unknown): object {
+  return Object.setPrototypeOf(object, prototypeOf(classId, membersToCheck as object | undefined));
 }
 
 /** Copies the bytes into a new ArrayBuffer, so that multi-byte elements are aligned. */

@@ -136,6 +136,11 @@ test('preserves the values of another realm, and the dates of fake timers', (t) 
   assert.equal(structuredSerializer.encode(faked), '~["~Date",5]');
 });
 
+test('preserves the hidden properties of a plain object', () => {
+  const row = roundTrip(Object.defineProperty({ id: 7 }, 'seenAt', { value: new Date(7) })) as object;
+  assert.deepEqual([Object.keys(row), Reflect.get(row, 'seenAt')], [['id'], new Date(7)]);
+});
+
 test('writes plain data exactly as JSON.stringify does', () => {
   const withMethod = { a: 1, [Symbol.for('nodejs.util.inspect.custom')]: () => 'a' };
   for (const value of [['~Date', 7], { paths: ['~/a'] }, '~', withMethod])
@@ -159,6 +164,16 @@ test('refuses what it could not restore, with the path and the remedy', () => {
     [{ row: { [Symbol('KEY')]: 7 } }, /path row is an object with the property Symbol\(KEY\),/],
     [{ rows: Object.assign([1], { total: 9 }) }, /path rows is an array with named properties,/],
     [Object.create({ inherited: 1 }), /whose prototype belongs to no class/],
+    [
+      {
+        token: {
+          get isExpired() {
+            return false;
+          },
+        },
+      },
+      /path token\.isExpired is a getter of the object itself,/,
+    ],
     [() => 1, /^The value is a function,/],
     [circle, /^The value is circular or nested too deeply\./],
   ];

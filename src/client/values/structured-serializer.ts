@@ -6,7 +6,7 @@
  *   { name: 'Ada' }              {"name":"Ada"}
  *   { at: new Date(7) }          ~{"at":["~Date",7]}
  *   [new Map([['a', 1n]])]       ~[["~Map",["a",["~BigInt","1"]]]]
- *   new User('Ada')              ~["~Class","User#1f0c9a2e",{"name":"Ada"}]
+ *   new User('Ada')              ~["~Class","User#tr1k0gq3Xb_f9A",{"name":"Ada"}]
  *   ['~Date']                    ["~Date"], or ["~","~Date"] if the value has a special part elsewhere
  *
  * Unlike the format of node:v8, this format can be read by any version of Node.js. Compared with JSON, encoding costs one

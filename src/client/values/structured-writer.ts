@@ -1,6 +1,7 @@
 /** Writes the format that structured-serializer.ts describes, and refuses every value that the reader could not restore. */
 import { types } from 'node:util';
-import { checkRestorable, classIdOf, isRootPrototype } from './classes.js';
+import { classIdOf } from './class-ids.js';
+import { checkIsUnread, checkRestorable, isRootPrototype } from './classes.js';
 import { ERROR_TYPES, isMarked, MARK, VIEW_TYPES } from './marks.js';
 import { hasOwnForm, isEntity, stateOf, wrapperOf } from './mikro-orm.js';
 import { Unstorable, within } from './unstorable.js';
@@ -36,6 +37,8 @@ class Writer {
   /** The number of each instance that has been written. Entities refer to each other, so an instance is written only once. */
   #numbers: Map<object, number> | undefined;
   #enclosingEntities = 0;
+  /** The number of objects that `toJSON` has replaced. */
+  #conversions = 0;
 
   part(value: unknown): unknown {
     switch (typeof value) {
@@ -73,22 +76,34 @@ class Writer {
 
   #form(value: { toJSON(key: string): unknown }): unknown {
     const form = value.toJSON('');
+    this.#conversions++;
     if (form !== value) return this.part(form);
     const { toJSON: _, ...members } = value;
     return this.#plain(members);
   }
 
   #plain(object: object): object {
-    // Libraries attach methods under symbols, for example to print an object. Data under a symbol would be lost.
-    for (const symbol of Object.getOwnPropertySymbols(object)) {
-      const { enumerable, value } = Object.getOwnPropertyDescriptor(object, symbol) as PropertyDescriptor;
-      if (enumerable && typeof value !== 'function')
+    const names = Object.keys(object);
+    const members = this.#members(object, names);
+    return Reflect.ownKeys(object).length === names.length ? members : this.#withHidden(object, members);
+  }
+
+  /** Libraries attach helper functions under symbols or as hidden properties, for example to print an object. Only data counts. */
+  #withHidden(object: object, members: object): object {
+    const hidden: [string, unknown][] = [];
+    for (const name of Reflect.ownKeys(object)) {
+      const { enumerable, value } = Object.getOwnPropertyDescriptor(object, name) as PropertyDescriptor;
+      if (typeof value === 'function') continue;
+      if (typeof name === 'string' && !enumerable) hidden.push([name, Reflect.get(object, name)]);
+      if (typeof name === 'symbol' && enumerable)
         throw new Unstorable(
-          `an object with the property ${String(symbol)}`,
+          `an object with the property ${String(name)}`,
           'Give that property a string as its name.',
         );
     }
-    return this.#members(object);
+    return hidden.length === 0
+      ? members
+      : this.#marked('Hidden', [members, this.#members(Object.fromEntries(hidden))]);
   }
 
   #array(list: unknown[]): unknown[] {
@@ -113,11 +128,15 @@ class Writer {
     const builtIn = this.#builtIn(value, value.constructor?.name);
     if (builtIn !== undefined) return builtIn;
     if (types.isPromise(value)) throw new Unstorable('a promise', 'Is an await missing?');
-    checkRestorable(value, prototype);
     const base = this.#baseOf(value);
-    if (base !== undefined)
-      return this.#marked('Subclass', [classIdOf(prototype), base, ...this.#own(value)]);
-    return this.#repeated(value) ?? this.#marked('Class', [classIdOf(prototype), ...this.#own(value)]);
+    checkRestorable(value, prototype, { hasContents: base !== undefined });
+    const repeated = base === undefined ? this.#repeated(value) : undefined;
+    if (repeated !== undefined) return repeated;
+    const own = this.#own(value, prototype);
+    const id = classIdOf(prototype, own[0]);
+    return base === undefined
+      ? this.#marked('Class', [id, ...own])
+      : this.#marked('Subclass', [id, base, ...own]);
   }
 
   /**
@@ -159,14 +178,32 @@ class Writer {
   }
 
   /** Encodes the enumerable properties of an instance, and the other ones if it has any. */
-  #own(instance: object): [shown: object, hidden?: object] {
-    let names = Object.getOwnPropertyNames(instance);
-    if (Array.isArray(instance)) names = names.slice(names.indexOf('length') + 1);
+  #own(instance: object, prototype?: object): [shown: object, hidden?: object] {
+    const all = Object.getOwnPropertyNames(instance);
+    const names = Array.isArray(instance) ? all.slice(all.indexOf('length') + 1) : all;
     const hidden = names.filter((name) => !Object.prototype.propertyIsEnumerable.call(instance, name));
-    if (hidden.length === 0 && !Array.isArray(instance)) return [this.#members({ ...instance })];
-    const pick = (some: string[]): object =>
-      this.#members(Object.fromEntries(some.map((name) => [name, (instance as Members)[name]])));
-    return [pick(names.filter((name) => !hidden.includes(name))), pick(hidden)];
+    const shown = this.#fields(
+      instance,
+      hidden.length === 0 ? names : names.filter((name) => !hidden.includes(name)),
+      prototype,
+    );
+    return hidden.length === 0 ? [shown] : [shown, this.#fields(instance, hidden, prototype)];
+  }
+
+  /** Encodes some properties of an instance as a plain object. */
+  #fields(instance: object, names: readonly string[], prototype: object | undefined): object {
+    // Without a prototype, even `__proto__` is an ordinary property.
+    const written: Members = Object.create(null);
+    for (const name of names) {
+      const conversions = this.#conversions;
+      try {
+        written[name] = this.part(propertyOf(instance, name));
+        if (prototype !== undefined && this.#conversions > conversions) checkIsUnread(prototype, name);
+      } catch (error) {
+        throw within(error, name);
+      }
+    }
+    return written;
   }
 
   /** Returns a reference if the instance has been written before, and otherwise gives it the next number. */
@@ -185,11 +222,10 @@ class Writer {
     // An entity needs entities as its relations, whatever form they have chosen.
     if (this.#enclosingEntities === 0 && hasOwnForm(value, prototype)) return undefined;
     checkRestorable(value, prototype);
-    const items = (): unknown[] => [
-      classIdOf(prototype),
-      this.#members({ ...value }),
-      this.part(stateOf(value)),
-    ];
+    const items = (): unknown[] => {
+      const fields = this.#fields(value, Object.keys(value), prototype);
+      return [classIdOf(prototype, fields), fields, this.part(stateOf(value))];
+    };
     return this.#repeated(value) ?? this.#inEntity(() => this.#marked('Entity', items()));
   }
 
@@ -217,12 +253,12 @@ class Writer {
     return written ?? list;
   }
 
-  #members(object: object): object {
+  #members(object: object, names = Object.keys(object)): object {
     let written: Members | undefined;
     let name = '';
     try {
-      for (name of Object.keys(object)) {
-        const member = (object as Members)[name];
+      for (name of names) {
+        const member = propertyOf(object, name);
         if (typeof member === 'string') continue;
         const part = this.part(member);
         if (part === member) continue;
@@ -239,4 +275,16 @@ class Writer {
     this.isJson = false;
     return [MARK + name, ...parts];
   }
+}
+
+const { __lookupGetter__: getterOf, __lookupSetter__: setterOf } = Object.prototype as Record<
+  string,
+  (this: object, name: string) => unknown
+>;
+
+/** A getter with a setter only observes a stored value. A getter alone computes one, which may change with the time. */
+function propertyOf(object: object, name: string): unknown {
+  if (getterOf.call(object, name) !== undefined && setterOf.call(object, name) === undefined)
+    throw new Unstorable('a getter of the object itself', 'Move it to a class, or store its result.');
+  return (object as Members)[name];
 }
