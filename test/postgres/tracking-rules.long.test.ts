@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type pg from 'pg';
 import { afterAll, beforeAll, describe, test, vi } from 'vitest';
 import { createCache } from '#layers/client';
 import { Follower } from '#src/postgres/follower/follower.js';
@@ -961,6 +962,41 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
       };
       await eventually(isReported, 'the remedy is reported');
       await isReported();
+    },
+  );
+
+  scenario(
+    'gives no user the rows of another through a write, or several statements in one string',
+    ['sharesPlainValues'],
+    async ({ shop: { cache }, followed, trackedPool }) => {
+      const whoIs = async (pool: pg.Pool, text: string): Promise<unknown> =>
+        [await pool.query(text)].flat().at(-1)?.rows[0].who;
+      const setting = "current_setting('app.who') AS who";
+      const loaders: Record<string, (pool: pg.Pool, who: string) => Promise<unknown>> = {
+        setting: (pool, who) => whoIs(pool, `SET LOCAL app.who = '${who}'; SELECT ${setting}`),
+        role: (pool, who) => whoIs(pool, `SET LOCAL ROLE ${who}; SELECT current_user AS who`),
+        path: (pool, who) =>
+          whoIs(pool, `SET LOCAL search_path = ${who}; SELECT current_setting('search_path') AS who`),
+        write: (_, who) =>
+          whoIs(
+            trackedPool({ options: `-c app.who=${who}` }),
+            `UPDATE users SET name = name RETURNING ${setting}`,
+          ),
+      };
+      const users = ['tenant', 'gateway'];
+      for (const [key, load] of Object.entries(loaders))
+        for (const reads of [cache, followed] as Pick<typeof cache, 'getOrLoad'>[]) {
+          const pool = trackedPool({});
+          const read = (who: string) => reads.getOrLoad(key, () => load(pool, who));
+          assert.deepEqual(
+            [...(await Promise.all(users.map(read))), await read('gateway')],
+            [...users, 'gateway'],
+            key,
+          );
+        }
+      const pool = trackedPool({}, { settingsInKeys: ['app.who'] });
+      await cache.getOrLoad('for:Ada', () => loaders['setting'](pool, 'Ada'));
+      assert.equal(await cache.getOrLoad('for:Ada', () => 'loaded'), 'Ada');
     },
   );
 

@@ -14,6 +14,9 @@ const MAX_TUNABLE = 512;
 /** If the name in a call of `set_config` is neither a literal nor a parameter, no group matches. */
 const SETS =
   /\bset_config"?\s*\(\s*(?:(?:'([\w.]+)'|\$(\d+))(?:::\w+)?\s*,)?|(?:^|[;\n]|\*\/|\b(?:begin|then|else|loop)\b)[ \t]*set\s+(?:local\s+|session\s+)?([\w"]+(?:\s*\.\s*[\w"]+)+)/gi;
+/** An equals sign counts only at the start of a statement, because `role` is also a common name for a column. */
+const SETS_ROLE =
+  /\bset\s+(?:local\s+|session\s+)?(?:role\b(?!\s*=)|session\s+authorization\b)|(?:^|;)\s*set\s+(?:\w+\s+)?role\b|\bset_config"?\s*\(\s*'role'/i;
 
 /** Lists the settings of the loaded extensions and of the planner, with their defaults. The plan decides the result of an approximate index. */
 export const TUNABLE_SETTINGS: OwnQuery = {
@@ -91,6 +94,15 @@ export function settingsSetBy(text: string, parameters: readonly unknown[]): str
       settingNamed(literal ?? word?.replace(/["\s]/g, '') ?? parameters[Number(number) - 1]),
     )
     .filter((name) => name === ANY_SETTING || name.includes('.'));
+}
+
+/** Like `settingsSetBy`, but it includes the role and the search path. */
+export function identitySetBy(text: string, parameters: readonly unknown[]): string[] {
+  return [
+    ...settingsSetBy(text, parameters),
+    ...(SETS_ROLE.test(text) ? [ROLE] : []),
+    ...(mentionsPath(text) ? [SEARCH_PATH] : []),
+  ];
 }
 
 /** Returns true if each call of `set_config` in a statement has the last argument `true`, so that its setting ends with the transaction. */
