@@ -1000,6 +1000,29 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
     },
   );
 
+  for (const setting of ['app.who', 'role', 'search_path'])
+    scenario(
+      `gives no user the rows of another if only a function sets ${setting}`,
+      ['asksForNoNames'],
+      async ({ shop, followed, trackedPool, change, name }) => {
+        await change(
+          `CREATE FUNCTION become(who text) RETURNS text LANGUAGE sql AS $$ SELECT set_config('${setting}', who, false) $$;
+        CREATE VIEW me AS SELECT current_setting('${setting}') AS who FROM teams LIMIT 1; GRANT SELECT ON me TO PUBLIC`,
+          {},
+        );
+        for (const key of ['later', 'first'])
+          for (const reads of [shop.cache, followed] as Pick<typeof shop.cache, 'getOrLoad'>[]) {
+            const pool = trackedPool();
+            const load = async () => (await pool.query('SELECT who FROM public.me')).rows[0].who;
+            if (key === 'later') await reads.getOrLoad('warm', () => name(USER, 1, pool));
+            for (const who of ['tenant', 'gateway']) {
+              await pool.query('SELECT public.become($1)', [who]);
+              assert.equal(await reads.getOrLoad(key, load), who, key);
+            }
+          }
+      },
+    );
+
   scenario('caches a plain loader whose setting is in the keys, or is not read', [], async (shop) => {
     const load = await securedUsers(shop, { settingsInKeys: ['app.user', 'app.admin'] });
     await shop.pool.query(`SET "app.user" = 'Ada'`);

@@ -11,6 +11,7 @@ import { type FunctionFacts, VARIES_BY_ROLE } from './facts.pure.js';
 
 export const ROLE = 'current_user';
 export const LOGIN = 'session_user';
+export const SEARCH_PATH = 'search_path';
 /** This stands for a setting whose name is not known. */
 export const ANY_SETTING = '*';
 
@@ -75,23 +76,26 @@ const CALLS_CURRENT_SETTING = `':funcid (2077|3294) '`;
  * Lists the custom settings that any function, policy or view of the application names, whether it reads or sets them. PostgreSQL cannot list those that a
  * connection has, so it has to be asked for each name. It must run with only `pg_catalog` in the search path.
  *
- * Reading a setting of an extension can need a privilege, so those are left out.
+ * The role and the search path are listed if a function may set them. Reading a setting of an extension can need a privilege, so those are left out.
  */
 export const NAMED_SETTINGS: OwnQuery = {
   text: `SELECT coalesce(json_agg(DISTINCT lower(name)), '[]')::text
   FROM (SELECT ${WRITTEN_SOURCE} FROM pg_proc WHERE oid >= ${FIRST_USER_OID} AND probin IS NULL
       UNION ALL SELECT pg_get_expr(polqual, polrelid) FROM pg_policy WHERE polqual::text ~ ${CALLS_CURRENT_SETTING}
       UNION ALL SELECT pg_get_ruledef(oid) FROM pg_rewrite WHERE oid >= ${FIRST_USER_OID} AND ev_action::text ~ ${CALLS_CURRENT_SETTING}
-    ) AS sources (source), regexp_matches(source COLLATE "C", $1, 'gi') AS found, replace(found[1], '"', '') AS name
-  WHERE coalesce(pg_settings_get_flags(name) @> '{NO_SHOW_ALL}', true)`,
+    ) AS sources (source), regexp_matches(source COLLATE "C", $1, 'gi') AS found, replace(concat(found[1], found[2]), '"', '') AS name
+  WHERE found[1] IS NULL OR coalesce(pg_settings_get_flags(name) @> '{NO_SHOW_ALL}', true)`,
   values: [
-    String.raw`(?:(?:current_setting|set_config)\W+|\m(?:set|show)\s+(?:local\s+|session\s+)?)([\w"]+(?:\.[\w"]+)+)`,
+    String.raw`(?:(?:current_setting|set_config)\W+|\m(?:set|show)\s+(?:local\s+|session\s+)?)([\w"]+(?:\.[\w"]+)+)` +
+      String.raw`|(?:set_config\W+|\mset\s+(?:local\s+|session\s+)?)(role|search_path)\M`,
   ],
 };
 
 /** @throws If the answer to NAMED_SETTINGS is malformed. */
 export function namedSettingsIn(answer: string): string[] {
-  return (JSON.parse(answer) as unknown[]).flatMap(settingNamed);
+  return (JSON.parse(answer) as unknown[]).flatMap((name) =>
+    name === SEARCH_PATH ? name : settingNamed(name),
+  );
 }
 
 /** A view, or a function with SECURITY DEFINER, reads as its owner, who can be subject to policies from which the caller is exempt. */

@@ -3,6 +3,7 @@ import { override } from '../../client/mutant.testkit.js';
 import { probeOf } from '../analysis/probe.pure.js';
 import { CatalogKeeper } from '../log/catalog-keeper.js';
 import { ConnectionSession } from '../pg/connection-session.js';
+import { NamedSettings } from '../pg/named-settings.js';
 import { TrackedClient } from '../pg/tracked-client.js';
 import { TrackedPool } from '../pg/tracked-pool.js';
 import { Analyses } from './analyses.js';
@@ -68,6 +69,7 @@ export const trackingMutants = {
   /** Rule 17 */
   sharesAcrossSessions: override(Tracker, 'whyPrivate', () => () => undefined),
   sharesPlainValues: override(Tracker, 'privacyOfPlain', () => () => undefined),
+  asksForNoNames: override(NamedSettings, 'ask', () => () => false),
   trustsSourceCode: override(Tracker, 'readerOfSettings', () => () => undefined),
 };
 

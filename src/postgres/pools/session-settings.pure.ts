@@ -4,10 +4,8 @@
  */
 
 import type { OwnQuery } from '../analysis/analysis.pure.js';
-import { ANY_SETTING, LOGIN, ROLE, settingNamed } from '../analysis/settings.pure.js';
+import { ANY_SETTING, LOGIN, ROLE, SEARCH_PATH, settingNamed } from '../analysis/settings.pure.js';
 import { tokenize } from '../analysis/tokens.pure.js';
-
-export const SEARCH_PATH = 'search_path';
 
 const MAX_WATCHED = 128;
 const MAX_TUNABLE = 512;
@@ -41,6 +39,8 @@ export class PoolSettings {
   areRead = false;
   /** True once a statement or the options of a connection have chosen a search path. */
   setsPath = false;
+  /** The result of NAMED_SETTINGS. */
+  named: readonly string[] = [];
   /** It rises whenever the answers so far lack something. */
   version = 0;
 
@@ -56,6 +56,13 @@ export class PoolSettings {
     this.hasUnwatched = this.watched.size >= MAX_WATCHED;
     if (!this.hasUnwatched) this.watched.add(name);
     return !this.hasUnwatched;
+  }
+
+  /** A function can change the role or the search path for any later query, so the reads of loaders then always ask. */
+  noteNamed(names: readonly string[]): void {
+    this.named = names;
+    this.setsPath ||= names.includes(SEARCH_PATH);
+    if (names.includes(SEARCH_PATH) || names.includes(ROLE)) this.noteRead();
   }
 
   noteRead(): void {

@@ -3,10 +3,9 @@
 import { checkOptions, type OptionRule, shown } from '../../adapters/index.js';
 import { ClientOptionsError } from '../../client/index.js';
 import type { ReadAnalysis } from '../analysis/analysis.pure.js';
-import { settingNamed } from '../analysis/settings.pure.js';
+import { SEARCH_PATH, settingNamed } from '../analysis/settings.pure.js';
 import { type Dependency, type DependsOn, isRecord, parseDependsOn } from '../catalog/dependencies.pure.js';
 import { digestOf } from '../catalog/digests.js';
-import { SEARCH_PATH } from './session-settings.pure.js';
 
 /**
  * The options of `followed.track`.

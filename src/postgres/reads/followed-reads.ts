@@ -97,6 +97,7 @@ export class FollowedReads {
     if (follower.tracker === undefined) runOutside(() => follower.startTracking());
     const tracker = follower.tracker as Tracker;
     tracker.noteRole(source.login);
+    source.definitions = () => follower.catalog.latest?.definitions;
     source.privacyOfPlain = (query) => tracker.privacyOfPlain(query, follower.catalog.latest);
     source.onMoved = (server) => runOutside(() => void tracker.servers.checkMove(server, source.reachedMs));
     if (options.cache === undefined) return target;
