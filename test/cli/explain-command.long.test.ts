@@ -66,8 +66,8 @@ test(
     assert.deepEqual(plain, { name: 'shop:plain', state: 'fresh', bytes: 4, tags: [] });
 
     assert.match(
-      await run('--prefix', 'shop', 'user:7'),
-      /Nothing is stored under 'shopuser:7'.*\nThe server has 'shop:user:7'\./,
+      await run('--prefix', 'shop-', 'user:7'),
+      /Nothing is stored under 'shop-user:7'.*\nThe server has 'shop:user:7'\./,
     );
     assert.match(await run('--prefix', 'shop:', 'shop:user:7'), /If you meant 'user:7'/);
   },

@@ -142,13 +142,15 @@ export async function readFollowed(
     );
   });
 
+  const isRemembered = (failure: unknown): boolean =>
+    view.setup.errorTtl === '1m' && Object(failure).code === 'LOAD_FAILED';
   const values = error instanceof KeysFailed ? error.values : result;
   for (const [at, read] of [...reads.values()].entries()) {
     const [failure, outcomes] = [errorOf(error, names[at]), call.outcomes.get(read.key) ?? []];
     assert.equal(outcomes.length, 1, `${read.key} has the outcomes [${outcomes}], and the error ${failure}`);
     [read.outcome, read.endMs] = [outcomes[0], performance.now()];
     if (failure === undefined) read.result = (values?.[at] as { id: number } | undefined)?.id ?? 'not found';
-    else if (String(failure).includes(FAILURE)) read.result = 'error';
+    else if (String(failure).includes(FAILURE) || isRemembered(failure)) read.result = 'error';
     else assertExcused(call, 'a followed read', failure);
     model.reads.push(read);
   }

@@ -11,6 +11,7 @@ import {
   createCache,
   type Outcome,
   ReplyFailure,
+  registerClass,
   type TracedRead,
 } from '#layers/client';
 import { isOutOfMemory } from '#layers/engines';
@@ -88,6 +89,9 @@ class Box {
     this.content = content;
   }
 }
+
+class RegisteredBox extends Box {}
+registerClass('box', RegisteredBox);
 
 export class World {
   readonly engine: ModelEngine;
@@ -304,7 +308,10 @@ export class World {
     const { serializer } = this.setup;
     if (serializer === 'json' || id % 3 === 0) return {};
     const typed = new Map([[BigInt(id), new Date(id)]]);
-    return { typed: serializer === 'structured' && id % 3 === 2 ? new Box(typed) : typed };
+    return {
+      typed:
+        serializer === 'structured' && id % 3 === 2 ? new (id % 2 === 0 ? Box : RegisteredBox)(typed) : typed,
+    };
   }
 
   /** Undefined if the value is too large to be stored. */

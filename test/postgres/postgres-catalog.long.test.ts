@@ -9,6 +9,7 @@ import { PgConnection } from '#src/postgres/pg/pg-connection.js';
 import { PgDatabase } from '#src/postgres/pg/pg-database.js';
 import { Reaches } from '#src/postgres/queries/reaches.js';
 import { eventually } from '../harness/eventually.js';
+import { asOwnProcess } from '../harness/own-process.js';
 import { freePort } from '../harness/ports.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
@@ -107,7 +108,13 @@ describe('the catalog', skipFor(missingPostgres), () => {
     using maps = vi.spyOn(PgDatabase.prototype, 'reach');
     using announced = vi.spyOn(Reaches.prototype, 'onAnnounced');
     const untilHits = Array.from({ length: 6 }, () => {
-      const cache = createCache({ url: `redis://127.0.0.1:${server.port}`, ttl: '1h', deadline: '10s' });
+      // The followers of one process would take each other for hot reloads, and the oldest would close in the middle of a query.
+      const cache = createCache({
+        url: `redis://127.0.0.1:${server.port}`,
+        ttl: '1h',
+        deadline: '10s',
+        ...asOwnProcess(),
+      });
       const followed = followPostgres(cache, { url: shop.url(), maxLag: '1m' });
       const pool = followed.track(new pg.Pool({ connectionString: shop.url('shop'), max: 1 }), {
         cache: true,
