@@ -12,13 +12,8 @@ import { NOT_KEPT } from '../near/working-set.js';
 import type { OutcomeListener } from '../observe/outcomes.js';
 import type { Reporter } from '../observe/reporter.js';
 import type { ResolvedLoadOptions } from '../options/call-options.js';
-import {
-  mayCallApplication,
-  noteUnreadable,
-  readAnswer,
-  type Stored,
-  type ValueCodec,
-} from '../values/stored-value.js';
+import { mayCallApplication, readAnswer, type Stored, type ValueCodec } from '../values/stored-value.js';
+import { noteUnreadable } from '../values/unreadable-reports.js';
 import { lineageOfHit, STALE } from './lineage.pure.js';
 import type { LocalState } from './local-state.js';
 import type { NestedReads } from './nested-reads.js';

@@ -30,7 +30,8 @@ import {
   type ReadMode,
 } from '../../engines/index.js';
 import { type GracePeriods, maxWaitMs, servesIfError } from '../freshness/stale-values.pure.js';
-import { noteReloaded, readAnswer, type Stored } from '../values/stored-value.js';
+import { readAnswer, type Stored } from '../values/stored-value.js';
+import { noteUnreadable } from '../values/unreadable-reports.js';
 import { MAX_AWAITED_LOADS } from './contended-keys.pure.js';
 import { hasFailureMark } from './failure-marks.js';
 import type { GetOrLoad } from './get-or-load.js';
@@ -184,7 +185,7 @@ export class Miss {
     const stale = readAnswer(codec, answer, schema);
     if (stale === undefined && !this.#wasUnreadable) {
       this.#wasUnreadable = true;
-      noteReloaded(codec, this.#load.key, answer, schema);
+      noteUnreadable(codec, this.#load.key, answer, schema, { isReloaded: true });
     }
     return stale;
   }

@@ -24,7 +24,8 @@ import { type Answer, isNested, pause, type ReadMode, type TimeSource } from '..
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
 import type { NearValues } from '../near/near-values.js';
 import type { Schema } from '../values/schema.js';
-import { noteReloaded, readAnswer, type ValueCodec } from '../values/stored-value.js';
+import { readAnswer, type ValueCodec } from '../values/stored-value.js';
+import { noteUnreadable } from '../values/unreadable-reports.js';
 import type { LoadWaiters } from './load-waiters.js';
 
 const PAUSES_MS: readonly number[] = [25, 50, 100, 200, 400];
@@ -67,7 +68,7 @@ export class UnreadableValues {
     const { codec, dispatcher, near, time, waiters } = this.#options;
     const { ask, mode, schema } = options;
     const { deadlineMs } = dispatcher;
-    noteReloaded(codec, name, unreadable, schema);
+    noteUnreadable(codec, name, unreadable, schema, { isReloaded: true });
     for (const pauseMs of PAUSES_MS) {
       const since = waiters.sequence;
       const answer = await ask('early');

@@ -33,7 +33,7 @@ import {
 import { refreshLeadMs } from '../freshness/early-refresh.pure.js';
 import { type GracePeriods, retainedMs } from '../freshness/stale-values.pure.js';
 import type { Reporter } from '../observe/reporter.js';
-import { replacing, UnknownClass } from './class-ids.js';
+import { replacing } from './class-ids.js';
 import { cloneJson } from './json-cloner.pure.js';
 import { type JsonTemplate, markedTemplateOf, templateOf } from './json-template.js';
 import { hasMark } from './marks.js';
@@ -237,7 +237,7 @@ export function readAnswer(
   return fits(schema, stored?.value) ? stored : undefined;
 }
 
-function decodeAnswer(codec: ValueCodec, answer: Answer): Stored | undefined {
+export function decodeAnswer(codec: ValueCodec, answer: Answer): Stored | undefined {
   const { value, loadMs } = answer;
   const data = dataOf(codec, value);
   if (data !== undefined) {
@@ -254,7 +254,7 @@ function decodeAnswer(codec: ValueCodec, answer: Answer): Stored | undefined {
 }
 
 /** Returns the data in the value of an answer, or `undefined` if the engine has already tried to decode it. */
-function dataOf(codec: ValueCodec, value: unknown): string | Uint8Array | undefined {
+export function dataOf(codec: ValueCodec, value: unknown): string | Uint8Array | undefined {
   if (codec.decodes) return value as string | Uint8Array | undefined;
   return value instanceof MarkedText ? value.text : undefined;
 }
@@ -281,62 +281,10 @@ function integerIn(data: string | Uint8Array): number | undefined {
   return INTEGER.test(text) && Number.isSafeInteger(Number(text)) ? Number(text) : undefined;
 }
 
-/** Explains why `readAnswer` has returned `undefined`. */
-export function unreadableError(
-  codec: ValueCodec,
-  key: string,
-  answer: Answer,
-  schema: Schema | undefined,
-): ClientError {
-  const mismatch = schema && mismatchOf(schema, decodeAnswer(codec, answer)?.value);
-  if (mismatch !== undefined) {
-    const message = `The stored value of '${key}' is treated as missing, because the schema rejects it. ${sentenceOf(mismatch)}`;
-    return new ClientError('VALUE', message, { cause: mismatch });
-  }
-  const { serializer } = codec;
-  const { value } = answer;
-  let cause: unknown;
-  if (value instanceof Unreadable) cause = value.cause;
-  else {
-    try {
-      serializer.decode(ownData(dataOf(codec, value) as string | Uint8Array));
-    } catch (error) {
-      cause = error;
-    }
-  }
-  const message = `The stored value of '${key}' is treated as missing, because the ${serializer.name} serializer cannot decode it: ${sentenceOf(cause)}`;
-  return new ClientError('VALUE', message, { cause });
-}
-
 /** Returns the message of a serializer's error, ending with a full stop. */
-function sentenceOf(error: unknown): string {
+export function sentenceOf(error: unknown): string {
   const message = error instanceof Error ? error.message : String(error);
   return /[.?!]$/.test(message) ? message : `${message}.`;
-}
-
-export function noteUnreadable(
-  codec: ValueCodec,
-  name: string,
-  answer: Answer,
-  schema: Schema | undefined,
-): void {
-  const key = codec.reporter.keyOf(name);
-  const error = unreadableError(codec, key, answer, schema);
-  if (error.cause instanceof UnknownClass) codec.unknownClasses.set(key, error.cause.ids);
-  codec.reporter.cacheError('read', key, error);
-}
-
-/** Works like `noteUnreadable` for a value that is about to be reloaded. An unknown class is no error, since the load introduces it. */
-export function noteReloaded(
-  codec: ValueCodec,
-  name: string,
-  answer: Answer,
-  schema: Schema | undefined,
-): void {
-  const key = codec.reporter.keyOf(name);
-  const error = unreadableError(codec, key, answer, schema);
-  if (error.cause instanceof UnknownClass) codec.unknownClasses.set(key, error.cause.ids);
-  else codec.reporter.cacheError('read', key, error);
 }
 
 export function storedAs({ serializer }: ValueCodec, { data, isAbsent }: Payload): Stored {

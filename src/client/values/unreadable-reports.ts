@@ -1,0 +1,49 @@
+/** Explains and reports the stored values that this process cannot use. */
+import { type Answer, ClientError, ownData, Unreadable } from '../../engines/index.js';
+import { UnknownClass } from './class-ids.js';
+import { mismatchOf, type Schema } from './schema.js';
+import { dataOf, decodeAnswer, sentenceOf, type ValueCodec } from './stored-value.js';
+
+/** Reports a value that counts as missing. An unknown class is no error if the value is reloaded, because that teaches the class. */
+export function noteUnreadable(
+  codec: ValueCodec,
+  name: string,
+  answer: Answer,
+  schema: Schema | undefined,
+  { isReloaded = false } = {},
+): void {
+  const key = codec.reporter.keyOf(name);
+  const error = unreadableError(codec, key, answer, schema);
+  if (error.cause instanceof UnknownClass) {
+    codec.unknownClasses.set(key, error.cause.ids);
+    if (isReloaded) return;
+  }
+  codec.reporter.cacheError('read', key, error);
+}
+
+/** Explains why `readAnswer` has returned `undefined`. */
+export function unreadableError(
+  codec: ValueCodec,
+  key: string,
+  answer: Answer,
+  schema: Schema | undefined,
+): ClientError {
+  const mismatch = schema && mismatchOf(schema, decodeAnswer(codec, answer)?.value);
+  if (mismatch !== undefined) {
+    const message = `The stored value of '${key}' is treated as missing, because the schema rejects it. ${sentenceOf(mismatch)}`;
+    return new ClientError('VALUE', message, { cause: mismatch });
+  }
+  const { serializer } = codec;
+  const { value } = answer;
+  let cause: unknown;
+  if (value instanceof Unreadable) cause = value.cause;
+  else {
+    try {
+      serializer.decode(ownData(dataOf(codec, value) as string | Uint8Array));
+    } catch (error) {
+      cause = error;
+    }
+  }
+  const message = `The stored value of '${key}' is treated as missing, because the ${serializer.name} serializer cannot decode it: ${sentenceOf(cause)}`;
+  return new ClientError('VALUE', message, { cause });
+}
