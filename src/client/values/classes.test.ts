@@ -47,6 +47,9 @@ test('instances that refer to each other are restored with the same references',
     boss.staff.add(employee);
   }
   const [first, second] = roundTrip(staff);
+  const error = Object.assign(new Error('No.', { cause: new Employee() }), { boss });
+  const [restored, restoredBoss] = roundTrip([error, boss] as const);
+  assert.equal(restored.boss, restoredBoss);
   assert.equal(first.boss, second.boss);
   assert.ok(first.boss?.staff.has(first) && first.boss.staff.has(second));
 });

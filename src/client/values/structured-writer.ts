@@ -149,8 +149,8 @@ class Writer {
         Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString('base64'),
       ]);
     if (types.isNativeError(value) && (ERROR_TYPES.has(name) || name === 'AggregateError')) {
-      const [shown, hidden = {}] = this.#own(value);
-      return this.#marked('Error', [name, hidden, shown]);
+      const { shown, hidden } = namesOf(value);
+      return this.#marked('Error', [name, this.#fields(value, hidden), this.#fields(value, shown)]);
     }
     if (name === 'Array' && Array.isArray(value)) return this.#array(value);
     if (Object.keys(value).length > 0) return undefined;
@@ -178,20 +178,14 @@ class Writer {
   }
 
   /** Encodes the enumerable properties of an instance, and the other ones if it has any. */
-  #own(instance: object, prototype?: object): [shown: object, hidden?: object] {
-    const all = Object.getOwnPropertyNames(instance);
-    const names = Array.isArray(instance) ? all.slice(all.indexOf('length') + 1) : all;
-    const hidden = names.filter((name) => !Object.prototype.propertyIsEnumerable.call(instance, name));
-    const shown = this.#fields(
-      instance,
-      hidden.length === 0 ? names : names.filter((name) => !hidden.includes(name)),
-      prototype,
-    );
-    return hidden.length === 0 ? [shown] : [shown, this.#fields(instance, hidden, prototype)];
+  #own(instance: object, prototype: object): [shown: object, hidden?: object] {
+    const { shown, hidden } = namesOf(instance);
+    const fields = this.#fields(instance, shown, prototype);
+    return hidden.length === 0 ? [fields] : [fields, this.#fields(instance, hidden, prototype)];
   }
 
   /** Encodes some properties of an instance as a plain object. */
-  #fields(instance: object, names: readonly string[], prototype: object | undefined): object {
+  #fields(instance: object, names: readonly string[], prototype?: object): object {
     // Without a prototype, even `__proto__` is an ordinary property.
     const written: Members = Object.create(null);
     for (const name of names) {
@@ -206,7 +200,10 @@ class Writer {
     return written;
   }
 
-  /** Returns a reference if the instance has been written before, and otherwise gives it the next number. */
+  /**
+   * Returns a reference if the instance has been written before, and otherwise gives it the next number. The reader counts them in
+   * the order of the text, so the parts of a marked array must be encoded in that order.
+   */
   #repeated(instance: object): unknown {
     this.#numbers ??= new Map();
     const number = this.#numbers.get(instance);
@@ -275,6 +272,15 @@ class Writer {
     this.isJson = false;
     return [MARK + name, ...parts];
   }
+}
+
+/** Returns the names of the enumerable properties and of the other ones, without the elements of an array. */
+function namesOf(instance: object): Record<'shown' | 'hidden', string[]> {
+  const all = Object.getOwnPropertyNames(instance);
+  const names: Record<'shown' | 'hidden', string[]> = { shown: [], hidden: [] };
+  for (const name of Array.isArray(instance) ? all.slice(all.indexOf('length') + 1) : all)
+    names[Object.prototype.propertyIsEnumerable.call(instance, name) ? 'shown' : 'hidden'].push(name);
+  return names;
 }
 
 const { __lookupGetter__: getterOf, __lookupSetter__: setterOf } = Object.prototype as Record<
