@@ -64,8 +64,7 @@ describe('nuthatch invalidate beside PostgreSQL', skipFor(missingPostgres), () =
     await untilNamed();
 
     const query = async (id = 1): Promise<number> => (await pool.query(VERSION, [id])).rows[0].version;
-    const counter = library === current ? 'servedFromMemory' : 'served';
-    const hits = (): number => followed.stats().cachedQueries?.[counter] ?? 0;
+    const hits = (): number => followed.stats().cachedQueries?.servedFromMemory ?? 0;
     const change = async (): Promise<number> =>
       (await shop.sql('UPDATE hidden SET version = version + 1 RETURNING version'))[0].version;
     const isHit = async (): Promise<boolean> => {
@@ -116,9 +115,8 @@ describe('nuthatch invalidate beside PostgreSQL', skipFor(missingPostgres), () =
     const version = await makeStale();
     const before = await readValues();
     // With these prefixes, the command finds the follower, but would delete tags that no value has.
-    const hasSummaries = library === current;
-    if (hasSummaries) await eventually(() => cache.has('eu-nuthatch:pg1-processes'), 'the process is listed');
-    for (const prefix of hasSummaries ? [false as const, `${cache.prefix}eu-`] : []) {
+    await eventually(() => cache.has('eu-nuthatch:pg1-processes'), 'the process is listed');
+    for (const prefix of [false as const, `${cache.prefix}eu-`]) {
       using errors = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
       assert.equal(await run({ prefix, table: ['users'] }, 1), '');
       assert.ok(errors.mock.calls.some(([text]) => `${text}`.includes(`pass --prefix '${cache.prefix}'`)));
@@ -126,7 +124,7 @@ describe('nuthatch invalidate beside PostgreSQL', skipFor(missingPostgres), () =
     assert.deepEqual(await readValues(), before);
     const output = await run({ table: ['users'] });
     assert.match(output, ALL_RESULTS);
-    assert.equal(output.includes('check that --prefix is exactly'), !hasSummaries);
+    assert.doesNotMatch(output, /check that --prefix is exactly/);
     assert.equal(await query(), version);
     const isKept = (await readValues()).map((value, at) => value === before[at]);
     assert.deepEqual(isKept, [false, false, false, false, true]);
