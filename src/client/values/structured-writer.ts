@@ -83,9 +83,13 @@ class Writer {
   }
 
   #plain(object: object): object {
-    const names = Object.keys(object);
-    const members = this.#members(object, names);
-    return Reflect.ownKeys(object).length === names.length ? members : this.#withHidden(object, members);
+    // Counting allocates much less than `Reflect.ownKeys` beside `Object.keys`.
+    const names = Object.getOwnPropertyNames(object);
+    let shown = 0;
+    for (const name in object) if (Object.hasOwn(object, name)) shown++;
+    if (shown === names.length && Object.getOwnPropertySymbols(object).length === 0)
+      return this.#members(object, names);
+    return this.#withHidden(object, this.#members(object));
   }
 
   /** Libraries attach helper functions under symbols or as hidden properties, for example to print an object. Only data counts. */
