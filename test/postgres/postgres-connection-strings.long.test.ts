@@ -10,7 +10,7 @@ import { afterAll, afterEach, beforeAll, describe, test, vi } from 'vitest';
 import { PgConnection } from '#src/postgres/pg/pg-connection.js';
 import { inspectForSetup } from '#src/postgres/setup/inspect-database.js';
 import { authority, nodeTls, selfSigned } from '#src/server/connection/certificates.testkit.js';
-import { succeeds } from '../harness/eventually.js';
+import { eventually, succeeds } from '../harness/eventually.js';
 import { freePort } from '../harness/ports.js';
 import { missingPostgres, postgresPrograms, type TestPostgres } from '../harness/postgres.js';
 import { nuthatch } from '../harness/run-nuthatch.js';
@@ -140,9 +140,11 @@ describe('connection strings', skipFor(missingPostgres), () => {
     );
     const user = shop.watch('users', { id: 1 });
     const login = `host=127.0.0.1 user=cache dbname=${shop.database}`;
+    const replica = `${login} port=${standby.server.port}`;
+    await eventually(() => succeeds(sessionOf(replica)), 'the standby has the database');
     await shop.start({
       url: `${login} host=127.0.0.1,127.0.0.1 port=${standby.server.port},${postgres.server.port}`,
-      replicas: [`${login} port=${standby.server.port}`],
+      replicas: [replica],
     });
     await shop.change('INSERT INTO users VALUES (1)', [user]);
     assert.equal(
