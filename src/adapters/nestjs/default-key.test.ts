@@ -117,6 +117,10 @@ test('two classes with the same name cannot share a cache', () => {
 });
 
 test('an argument with a property that the key cannot show is rejected', () => {
-  for (const filter of [{ [Symbol('gt')]: 18 }, Object.defineProperty({}, 'hidden', { value: 1 })])
+  for (const filter of [
+    { [Symbol('gt')]: 18 },
+    Object.defineProperty({}, 'hidden', { value: 1 }),
+    new Proxy({}, { get: (_, name) => (name === 'gt' ? 18 : undefined) }),
+  ])
     assert.throws(() => keyOf({ age: filter }), /cannot be part of a key/);
 });

@@ -126,8 +126,8 @@ function stateText(value: object): string {
 
 /** True for plain objects and DTOs. An object with methods, such as a Map, may have state that its properties do not show. */
 function isData(value: object): boolean {
-  // Symbols, such as the operators of Sequelize, and hidden properties would be missing from the key.
-  if (Reflect.ownKeys(value).length !== Object.keys(value).length) return false;
+  // Symbols, such as the operators of Sequelize, hidden properties and those that a proxy makes up would be missing from the key.
+  if (types.isProxy(value) || Reflect.ownKeys(value).length !== Object.keys(value).length) return false;
   // The loop stops before Object.prototype, which cannot be compared directly because Jest has a second one.
   for (
     let type = Object.getPrototypeOf(value);
