@@ -14,7 +14,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual, promisify } from 'node:util';
 import fc from 'fast-check';
 import pg from 'pg';
-import { createCache } from '#layers/client';
+import { type Cache, createCache } from '#layers/client';
 import { ExitCode } from '#src/cli/exit-codes.js';
 import { invalidate } from '#src/cli/invalidate/invalidate.js';
 import { invalidateOptions } from '#src/cli/invalidate/invalidate-options.js';
@@ -311,8 +311,8 @@ async function clearHiddenChange(
   const { version } = model.database;
 
   model.losses.push(world.tick());
-  if (isByInstance) for (const key of KEYS) world.invalidated.keys.add(key);
-  if (isByInstance) await world.caches[cache].clear();
+  if (isByInstance && world.setup.prefix !== '') for (const key of KEYS) world.invalidated.keys.add(key);
+  if (isByInstance) await clearResults(world.caches[cache]);
   const isDone = isByInstance || (by !== 'another program' && (await invalidatesTeams(world)));
   if (!isDone) await clearAsAnotherProgram(world);
   const isFresh = async (): Promise<boolean> => (await readClocks()).every((one) => one === version);
@@ -345,9 +345,12 @@ async function clearAsAnotherProgram({ engine, setup }: World): Promise<void> {
     invalidationDeadline: '30s',
   });
   other.on('cacheError', () => {});
-  await (setup.prefix === '' ? other.deleteByPrefix('nuthatch:') : other.clear()).finally(() =>
-    other.close(),
-  );
+  await clearResults(other).finally(() => other.close());
+}
+
+/** A cache without a prefix refuses `clear`. */
+function clearResults(cache: Cache): Promise<number> {
+  return cache.prefix === '' ? cache.deleteByPrefix('nuthatch:') : cache.clear();
 }
 
 /** A cache that may not delete tags cannot store its witness (see queries/clear-watch.ts), so it may have no such hits. */
