@@ -62,6 +62,24 @@ test('with a ttl of 0 and staleIfError, every read loads, and falls back to the 
   }
 });
 
+test('a load with a ttl of 0 marks no value as stale that was written while it ran', async () => {
+  const world = new CacheWorld();
+  const [cache, other] = [world.cache(), world.cache()];
+  const writes = {
+    own: (key: string) => cache.set(key, 7),
+    other: (key: string) => other.set(key, 7),
+    combined: (key: string) => void cache.increment(key, 7, { combineWithin: 5 }),
+  };
+  for (const [key, write] of Object.entries(writes)) {
+    const load = async (): Promise<number> => {
+      await write(key);
+      return 0;
+    };
+    await read(world, cache.getOrLoad(key, load, { ttl: 0, staleIfError: '1h' }), 10);
+    assert.equal(await read(world, other.get(key)), 7, key);
+  }
+});
+
 test('a ttl of 0 works with its own staleWhileRevalidate, but turns off an inherited one', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ staleWhileRevalidate: '1h' });
