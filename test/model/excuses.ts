@@ -34,6 +34,8 @@ export function whyWithoutLease(world: World, query: Query): string | undefined 
   if (world.isDisturbed) return 'a connection was dropped, or the server refused writes';
   if (world.wasResizing({ start: call.start, end })) return 'the key may have moved to another node';
   if (endMs - call.startMs > SLOW_MS) return 'the machine was so busy that the load lease may have expired';
+  if (mayBypass && world.failedKeys.has(key) && world.setup.caches[call.cache].errorTtl !== '1m')
+    return 'the server grants no load lease while it has the failure of a cache with errorTtl';
   if (mayBypass && world.rivalsOf(call, key).length >= MAX_WAKE_UPS)
     return 'it has waited for too many loads';
   if (mayBypass && wastedLoadsBefore(world, query) >= MAX_WAKE_UPS)
