@@ -14,7 +14,7 @@ import { maxAgeCommands } from './followed-max-age.js';
 import { FollowedModel } from './followed-model.js';
 import { assertHitsInMemory, assertQueriesHit, queryCommands } from './followed-queries.js';
 import { FOLLOWED_KEYS, followedKey, readEverything, readFollowed, readingShape } from './followed-reads.js';
-import { tenantCommands } from './followed-tenants.js';
+import { loginCommands, tenantCommands } from './followed-tenants.js';
 import { troubleCommands } from './followed-troubles.js';
 import { write, writeShape, writing } from './followed-writes.js';
 import type { Sequences } from './model-test.js';
@@ -190,6 +190,7 @@ const anyCommand: fc.Arbitrary<Command> = fc.oneof(
   { arbitrary: queryCommands(modelOf), weight: 150 },
   { arbitrary: troubleCommands(modelOf), weight: 20 },
   { arbitrary: tenantCommands(modelOf), weight: 8 },
+  { arbitrary: loginCommands(modelOf), weight: 12 },
   { arbitrary: writeAlone, weight: 70 },
   { arbitrary: caughtUp, weight: 60 },
   { arbitrary: readAroundWrite, weight: 25 },

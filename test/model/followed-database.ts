@@ -29,6 +29,14 @@ const PLANS = TENANTS.map(
     ALTER PUBLICATION nuthatch ADD TABLE ${name}.plans;`,
 );
 
+/** Each tenant sees its own account, whether it is set by a statement or by `log_in`. */
+const ACCOUNTS = `
+  CREATE TABLE accounts (tenant text PRIMARY KEY);
+  INSERT INTO accounts SELECT unnest('{${TENANTS}}'::text[]);
+  ALTER PUBLICATION nuthatch ADD TABLE accounts;
+  CREATE VIEW own_account AS SELECT * FROM accounts WHERE tenant = current_setting('app.tenant', true);
+  CREATE FUNCTION log_in(text) RETURNS text LANGUAGE sql AS $$ SELECT set_config('app.tenant', $1, false) $$;`;
+
 /**
  * The role `cache` does not see team 1, and the schema `other` lacks user 2. A policy on `users` would make joins imprecise. No search of
  * source code shows that `hidden_id` reads a setting.
@@ -61,6 +69,7 @@ const SCHEMA = `
   GRANT SELECT ON ALL TABLES IN SCHEMA public, other TO cache;
   CREATE PUBLICATION nuthatch FOR TABLE users, teams;
   ${PLANS.join('')}
+  ${ACCOUNTS}
   ${ORIGIN}`;
 
 export type Table = (typeof TABLES)[number];

@@ -1,13 +1,13 @@
 /**
- * The command of the model test for tenants that share their analyses. Each query must return the row of its own tenant, and a write that
- * has resolved must be visible as followed-queries.ts describes.
+ * The commands of the model test for tenants that share their analyses or their keys. Each query and each loader must return the row of its
+ * own tenant, and a write that has resolved must be visible as followed-queries.ts describes.
  */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import fc from 'fast-check';
-import type pg from 'pg';
+import pg from 'pg';
 import { awaitedCommand, type Command } from './command-base.js';
-import { TENANTS } from './followed-database.js';
+import { TENANTS, TRACK_OPTIONS } from './followed-database.js';
 import type { FollowedModel } from './followed-model.js';
 import { SOURCES } from './followed-pools.js';
 import { CACHES } from './options.js';
@@ -16,6 +16,52 @@ import type { World } from './world.js';
 /** A tenant needs a description, an analysis and a miss before its first hit. While no cache reads the log, it may not get one. */
 const MAX_WARMING_ROUNDS = 6;
 const SELECT = 'SELECT tenant, version FROM plans WHERE id = 1';
+
+const ACCOUNT = 'SELECT tenant FROM own_account';
+const UPDATE_ACCOUNT = 'UPDATE own_account SET tenant = tenant RETURNING tenant';
+/** The ways to name a tenant: a statement before the read, and that of the loader. WHO stands for the tenant. */
+const LOGINS: { readonly before?: string; readonly load: string }[] = [
+  { load: `SET LOCAL app.tenant = WHO; ${ACCOUNT}` },
+  { load: `SELECT log_in(WHO); ${ACCOUNT}` },
+  { before: 'SET app.tenant = WHO', load: UPDATE_ACCOUNT },
+  { before: 'SELECT log_in(WHO)', load: UPDATE_ACCOUNT },
+  { before: 'SELECT log_in(WHO)', load: ACCOUNT },
+];
+
+export function loginCommands(modelOf: (world: World) => FollowedModel): fc.Arbitrary<Command> {
+  return fc.shuffledSubarray(LOGINS, { minLength: 2 }).chain((logins) =>
+    awaitedCommand(`each tenant loads ${JSON.stringify(logins)}`, async (world, cache) => {
+      const model = modelOf(world);
+      const followed = model.follow()[cache];
+      // A new pool has not yet seen the name of the setting.
+      const pool = new pg.Pool({ connectionString: model.database.url }).on('error', () => {});
+      followed.track(pool, TRACK_OPTIONS);
+      const clients = await Promise.all([pool.connect(), pool.connect()]);
+      try {
+        for (const login of logins)
+          for (const reads of [world.caches[cache], followed]) await readAccounts(reads, clients, login);
+      } finally {
+        for (const client of clients) client.release();
+        await pool.end();
+      }
+    }),
+  );
+}
+
+/** All tenants read one key, two at a time, so that some of them could join a load and others could find its value. */
+async function readAccounts(
+  reads: { getOrLoad(key: string, loader: () => Promise<unknown>): Promise<unknown> },
+  clients: readonly pg.PoolClient[],
+  { before, load }: (typeof LOGINS)[number],
+): Promise<void> {
+  for (const pair of [TENANTS.slice(0, 2), TENANTS.slice(2)]) {
+    const send = async (text: string, at: number): Promise<unknown> =>
+      [await clients[at].query(text.replace('WHO', `'${pair[at]}'`))].flat().at(-1)?.rows[0]?.tenant;
+    await Promise.all(pair.map((_, at) => send(before ?? 'RESET app.tenant', at)));
+    const found = await Promise.all(pair.map((_, at) => reads.getOrLoad('account', () => send(load, at))));
+    assert.deepEqual(found, pair, `${load} returned the accounts of ${found} to ${pair}`);
+  }
+}
 
 export function tenantCommands(modelOf: (world: World) => FollowedModel): fc.Arbitrary<Command> {
   const shape = {
