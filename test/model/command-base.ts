@@ -79,8 +79,12 @@ export function keyIn({ part }: View, key: string): string | number {
   return /^\d+$/.test(rest) ? Number(rest) : rest;
 }
 
-export function optionsOf({ tags, isShortLived }: Storing): LoadOptions {
-  return { ...(tags.length > 0 && { tags }), ...(isShortLived && { ttl: SHORT_TTL_MS }) };
+export function optionsOf({ tags, isShortLived, zeroTtl }: Storing): LoadOptions {
+  return {
+    ...(tags.length > 0 && { tags }),
+    ...(isShortLived && { ttl: SHORT_TTL_MS }),
+    ...(zeroTtl && { ttl: 0, ...(zeroTtl !== 'alone' && { [zeroTtl]: '1h' }) }),
+  };
 }
 
 /** The error of one key of a batch. */

@@ -12,7 +12,7 @@ import { invalidate, set } from './write-commands.js';
 
 /** The probe of a connection takes up to two reads. The next one keeps the value, and the last one is a hit. */
 const READS = 4;
-const PLAIN: Storing = { tags: [], isShortLived: false, kind: 'integer' };
+const PLAIN: Storing = { tags: [], isShortLived: false, zeroTtl: undefined, kind: 'integer' };
 /** A cache may be redirected for a while after slots have moved. */
 const REDIRECTED_MS = 1_000;
 

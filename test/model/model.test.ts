@@ -43,7 +43,7 @@ test('a key is loaded again after its early refresh has failed, because that err
     }),
     { seed: 1, numRuns: 1 },
   );
-  const storing: Storing = { tags: [], isShortLived: true, kind: 'integer' };
+  const storing: Storing = { tags: [], isShortLived: true, zeroTtl: undefined, kind: 'integer' };
   let hasRefreshed = false;
   const run = async (_: object, world: World): Promise<void> => {
     const view = world.view(0, 0);

@@ -103,6 +103,11 @@ export const keys = fc.oneof(fc.array(key, { maxLength: 4 }), fc.constant(KEYS))
 export const storing = fc.record({
   tags,
   isShortLived: rarely,
+  /** If this is set, the call passes `ttl: 0` instead, with this grace period or with only those of its cache. */
+  zeroTtl: fc.oneof(
+    { arbitrary: fc.constant(undefined), weight: 6 },
+    fc.constantFrom('staleIfError' as const, 'staleWhileRevalidate' as const, 'alone' as const),
+  ),
   kind: fc.oneof(
     { arbitrary: fc.constantFrom('object' as const, 'integer' as const), weight: 30 },
     { arbitrary: fc.constant('oversized' as const), weight: 1 },
@@ -110,6 +115,13 @@ export const storing = fc.record({
 });
 
 export type Storing = typeof storing extends fc.Arbitrary<infer T> ? T : never;
+
+/** Returns the options that apply to a call. A `ttl` of 0 turns off an inherited `staleWhileRevalidate`. */
+export function setupOfCall(setup: Setup['caches'][number], { zeroTtl }: Storing): Setup['caches'][number] {
+  if (zeroTtl === undefined) return setup;
+  const staleIfError = setup.staleIfError || zeroTtl === 'staleIfError';
+  return { ...setup, staleIfError, staleWhileRevalidate: zeroTtl === 'staleWhileRevalidate' };
+}
 
 export const loading = fc.record({
   tags,

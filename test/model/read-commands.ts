@@ -7,7 +7,7 @@ import { command, errorOf, type Hold, keyIn, optionsOf } from './command-base.js
 import { type Query, whyRefused, whyWithoutLease } from './excuses.js';
 import type { Operation } from './history.js';
 import * as model from './key-model.js';
-import { key, keys, type Loading, loading, rarely, type Storing, storing } from './options.js';
+import { key, keys, type Loading, loading, rarely, type Storing, setupOfCall, storing } from './options.js';
 import { type Call, currentCall, type View, type World } from './world.js';
 
 /** Enough reads to make a key hot. */
@@ -275,7 +275,8 @@ class LoaderError extends Error {
 const TOO_MANY_TAGS = Array.from({ length: 501 }, (_, i) => `row:${i}`);
 /** They come before the tags that the test invalidates. */
 const MANY_TAGS = TOO_MANY_TAGS.slice(0, 70);
-const FAILURES: readonly Loading['outcome'][] = ['error', '429', '404', 'unshared'];
+const ANSWERS: readonly Loading['outcome'][] = ['404', 'unshared'];
+const FAILURES: readonly Loading['outcome'][] = ['error', '429', ...ANSWERS];
 
 /** The loader of one call. Each run returns a value of its own, so a result shows which run it came from. */
 class Loads {
@@ -292,7 +293,7 @@ class Loads {
 
   constructor(world: World, view: View, { storing, loading, forceFresh = false, hold }: Drawn) {
     this.#world = world;
-    this.view = view;
+    this.view = { ...view, setup: setupOfCall(view.setup, storing) };
     this.#storing = storing;
     this.#loading = loading;
     this.#isForced = forceFresh;
@@ -377,9 +378,8 @@ class Loads {
     if (isShared) world.failedKeys.add(key);
     if (this.#isForced && load.value !== 'error') world.forcedLoads.push(query);
     const abandons = model.abandonsLoad(load);
-    const isAnswer = outcome === '404' || outcome === 'unshared';
     // Like a result that is not stored, an answer deletes the previous entry.
-    const isFailure = load.value === 'error' && !isAnswer;
+    const isFailure = load.value === 'error' && !ANSWERS.includes(outcome);
     const fails = isShared ? model.sharesError(load) : abandons;
     const deletes = model.either(abandons, model.invalidates('delete'));
     const operation: Operation = {
@@ -409,6 +409,15 @@ class Loads {
     };
     world.record(key, operation);
     this.#fills.push({ key, load, operation });
+    if (this.#storing.zeroTtl !== undefined && load.entry !== undefined)
+      recordLateMark(world, call, key, operation.start);
+  }
+
+  /** The later calls of its own cache never find a value with a `ttl` of 0 fresh. */
+  #recordStale({ cache, end }: Call, key: string, { value }: model.Load): void {
+    const step = model.reads(({ entry }) => entry === undefined || entry.value !== value || entry.isStale);
+    const span = { start: end + 0.5, orderedAt: end + 0.5, end: Number.POSITIVE_INFINITY };
+    this.#world.record(key, { cache, ...span, isFollowUp: true, text: `${value} is stale`, step });
   }
 
   recordResult(call: Call, key: string, result: unknown, error: unknown): void {
@@ -427,11 +436,17 @@ class Loads {
     }
     assert.ifError(error);
     const value = world.received(result);
+    const hasAwaitedLoader = !setup.staleWhileRevalidate && this.#fills.some((fill) => fill.key === key);
+    assert.ok(
+      !hasAwaitedLoader || !ANSWERS.includes(this.#loading.outcome),
+      `${value} has overruled an answer`,
+    );
     const own = this.#fills.find(
       (fill) => fill.key === key && value !== undefined && fill.load.value === value,
     );
     if (own !== undefined) {
       own.operation.orderedAt = call.end;
+      if (this.#storing.zeroTtl !== undefined && !world.isDisturbed) this.#recordStale(call, key, own.load);
       return;
     }
     assert.ok(
@@ -473,12 +488,29 @@ class Loads {
   }
 }
 
+/** With a `ttl` of 0, a second command marks the new value as stale. Another cache can reach the key between the two. */
+export function recordLateMark(world: World, call: Call, key: string, start: number): void {
+  const mark: Operation = {
+    cache: undefined,
+    start,
+    end: Number.POSITIVE_INFINITY,
+    text: 'the load may mark what another cache has written',
+    step(state) {
+      const rivals = world.rivalsOf({ ...call, start, end: mark.end }, key);
+      if (!world.wasFull && rivals.every(({ cache }) => cache === call.cache)) return [state];
+      return model.either(model.unchanged, marksOf(world, model.invalidates('expire')))(state);
+    },
+  };
+  world.record(key, mark);
+}
+
+function marksOf({ wasFull }: World, marks: model.Step): model.Step {
+  return wasFull ? model.either(marks, model.invalidates('delete')) : marks;
+}
+
 /** A forced call marks the key as stale. So does a call that finds a value which its schema rejects. */
 export function recordMark(world: World, view: View, call: Call, key: string, isForced = false): void {
-  const marks = model.either(
-    isForced ? model.forces : model.invalidates('expire'),
-    ...(world.wasFull ? [model.invalidates('delete')] : []),
-  );
+  const marks = marksOf(world, isForced ? model.forces : model.invalidates('expire'));
   const mayMark = model.either(marks, model.unchanged);
   if (isForced && !call.isTroubled)
     world.record(key, { ...call, orderedAt: call.start, text: 'forceFresh marks the key', step: marks });

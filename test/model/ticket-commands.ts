@@ -13,6 +13,7 @@ import {
   gotten,
   outcomeOf,
   readOperation,
+  recordLateMark,
   recordMark,
   visible,
 } from './read-commands.js';
@@ -113,5 +114,6 @@ function recordTicket(world: World, view: View, call: Call, ticket: Ticket, { ke
     // A void ticket sends nothing, so it does not wait for earlier writes.
     const cache = result ? call.cache : undefined;
     world.record(key, { ...stored.call, cache, text: `ticket.set(${value}) returned ${result}`, step });
+    if (result && storing.zeroTtl !== undefined) recordLateMark(world, stored.call, key, stored.call.start);
   };
 }

@@ -30,6 +30,7 @@ import {
   SMALL_LIMITS,
   type Storing,
   serializers,
+  setupOfCall,
 } from './options.js';
 
 const HOUR = '1h';
@@ -314,15 +315,20 @@ export class World {
     };
   }
 
-  /** Undefined if the value is too large to be stored. */
+  /** Undefined if the value is too large to be stored, or has a `ttl` of 0 and no grace period. */
   entryOf(view: View, value: Value, storing: Storing, loaderTags: readonly string[] = []): Entry | undefined {
     if (storing.kind === 'oversized' && value !== 'not found') return undefined;
-    if (storing.isShortLived) this.shortLivedValues.add(value);
+    const { staleWhileRevalidate, staleIfError } = setupOfCall(view.setup, storing);
+    const hasStaleWindow = staleWhileRevalidate || staleIfError;
+    if (storing.zeroTtl !== undefined && !hasStaleWindow) return undefined;
+    // Servers keep a new value fresh for at least 1 ms.
+    const isShortLived = storing.isShortLived || storing.zeroTtl !== undefined;
+    if (isShortLived) this.shortLivedValues.add(value);
     return {
       value,
       tags: [...new Set([...view.tags, ...storing.tags, ...loaderTags])].sort(),
-      isShortLived: storing.isShortLived,
-      hasStaleWindow: view.setup.staleWhileRevalidate || view.setup.staleIfError,
+      isShortLived,
+      hasStaleWindow,
       isStale: false,
     };
   }

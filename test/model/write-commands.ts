@@ -99,7 +99,12 @@ export const writeCommands = {
       };
       const increment = () => view.cache.increment(keyIn(view, key), by, options);
       const { call, result, error } = await world.call(view, [key], increment);
-      const entry = world.entryOf(view, 0, { kind: 'integer', tags, isShortLived }) as model.Entry;
+      const entry = world.entryOf(view, 0, {
+        kind: 'integer',
+        tags,
+        isShortLived,
+        zeroTtl: undefined,
+      }) as model.Entry;
       const outcome = isNotAnInteger(error) ? 'refused' : result;
       if (outcome === undefined) assertExcused(call, 'increment', error);
       const counts = model.increments(by, { ...entry, hasStaleWindow: false }, outcome);
@@ -202,13 +207,14 @@ function recordSet(
 ): void {
   assertExcused(call, 'set', error);
   const entry = world.entryOf(view, value, storing);
-  const text = `set ${JSON.stringify(entry ?? 'a value that is too large')}`;
+  const text = `set ${JSON.stringify(entry ?? 'a value that is not stored')}`;
   const step = racesWithTags(world, call, key, entry, model.stores(entry));
   world.invalidated.keys.add(key);
   if (call.isTroubled) recordFailedWrite(world, call, key, text, step);
   else world.record(key, { ...call, orderedAt: call.start, tags: entry?.tags, text, step });
   // A set that is replaced while it waits is never sent, so its size does not matter.
   if (entry !== undefined || call.isTroubled || world.isContended(call, key)) return;
+  if (storing.zeroTtl === 'alone' && !view.setup.staleIfError) return;
   const isReported = world.errors.some(
     (event) => event.key === key && event.error instanceof ClientError && event.error.code === 'TOO_LARGE',
   );
