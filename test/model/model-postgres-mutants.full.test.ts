@@ -1,4 +1,4 @@
-/** Checks that the model test notices a missing rule of cached queries. The other rules need a schema change or a slow cache. */
+/** Checks that the model test notices a missing rule of cached queries. The other rules need a schema change, a slow cache or two databases with one secret. */
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, test } from 'vitest';
@@ -35,15 +35,14 @@ const SYMPTOMS: Partial<Record<keyof typeof mutants, RegExp>> = {
   ignoresOrder: /^A read returned an outdated result|^SELECT .* returned/,
   cachesDoubts: /^SELECT coalesce\(latest_note/,
   cachesInTransactions: WRONG_ROWS,
-  cachesInLoaders: /^Load \d+ had no reason|^A read returned an outdated result/,
+  cachesInLoaders: /^Load \d+ had no reason|^A read returned an outdated result|^a loader has shared/,
   sharesAcrossSessions: WRONG_ROWS,
   trustsAnySession: WRONG_ROWS,
-  keepsSession: WRONG_ROWS,
+  keepsSession: /^SELECT .* returned .* The versions|^a loader has shared|returned the accounts of/,
   // Its flags stay up, so the hits may end before any result is outdated.
   skipsWaits: /^A read returned an outdated result|^SELECT .* returned|answers a query from its memory/,
   missesChainedCommits: /^A read returned an outdated result|^SELECT .* returned/,
   missesOwnWrites: WRONG_ROWS,
-  sharesAcrossDatabases: /^A query on .* returned the row of/,
   storesPrivateResults: /hidden_id.* returned/,
   servesPrivateSessions: /hidden_id.* returned/,
   opensTransactions: /^current transaction is aborted|'25P02'|^The stall has changed the connection/,

@@ -269,3 +269,9 @@ test('the mark of a failure is no change of a key', async () => {
   await eventually(() => keys.includes('other'));
   assert.deepEqual(keys, ['other']);
 });
+
+test('clear does not count a key whose load has failed', async () => {
+  await using cache = createCache({ memory: { maxBytes: '1mb' } });
+  await failWith(cache, new Error('it failed'));
+  assert.equal(await cache.clear(), 0);
+});

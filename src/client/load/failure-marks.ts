@@ -7,27 +7,25 @@
  * other lease, and processes that share errors would reject. A mark is only a hint, so its own errors are ignored.
  */
 
-import { type Payload, RESERVED } from '../../engines/index.js';
+import { FAILURE_SUFFIX, type Payload } from '../../engines/index.js';
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
 
-/** No key has a name that contains this string, because key-names.ts doubles the tilde. */
-const SUFFIX = `${RESERVED}~failed`;
 /** This is twice the longest pause of a reader that polls the server. */
 const MARK_MS = 1_000;
 const MARK: Payload = { data: '', isAbsent: true, ttlMs: MARK_MS, freshMs: MARK_MS, loadMs: 1 };
 
 /** Call this before the load lease is released, because that wakes the waiting processes. */
 export function markFailure({ engine, deadlineMs, writes }: Dispatcher, name: string): void {
-  void writes.add(engine.put(name + SUFFIX, MARK, deadlineMs).catch(() => {}));
+  void writes.add(engine.put(name + FAILURE_SUFFIX, MARK, deadlineMs).catch(() => {}));
 }
 
 export function hasFailureMark(dispatcher: Dispatcher, name: string): Promise<boolean> {
-  return dispatcher.ask(name + SUFFIX, 'look').then(
+  return dispatcher.ask(name + FAILURE_SUFFIX, 'look').then(
     ({ status }) => status === 'hit',
     () => false,
   );
 }
 
 export function isFailureMark(name: string): boolean {
-  return name.endsWith(SUFFIX);
+  return name.endsWith(FAILURE_SUFFIX);
 }

@@ -12,6 +12,7 @@ import { bulkBytes, type Reply } from '../../resp/index.js';
 import { replyToString } from '../connection/reply-text.js';
 import { utf8Text } from '../connection/string-decoders.js';
 import { ClientError, isUnanswered } from '../errors/errors.js';
+import { isReservedKey } from '../keys/tag-names.pure.js';
 import { allOrError } from '../promises/all-or-error.js';
 import { leftMs, pause, type TimeSource } from '../time/time-source.js';
 import type { CommandSender } from './command-sender.js';
@@ -116,7 +117,8 @@ class Scan {
       this.#deleted += count;
       this.#noteProgress();
     };
-    await allOrError(remove(page.keys, this.#callMs).map((removal) => removal.then(counted)));
+    const keys = page.keys.filter((key) => !isReservedKey(key));
+    await allOrError(remove(keys, this.#callMs).map((removal) => removal.then(counted)));
     this.#cursor = page.cursor;
   }
 

@@ -12,6 +12,8 @@ import { Block, byteString } from '../../base/index.js';
 
 /** Every name of a tag contains this string. */
 export const RESERVED = '\0tag';
+/** It follows the name of a key in the mark of a failed load. No key contains it, because key-names.ts doubles the tilde. */
+export const FAILURE_SUFFIX = `${RESERVED}~failed`;
 const INFIX = '\0tag:';
 const SHORT_LIVED_INFIX = RESERVED + INFIX;
 /** This starts with a lone surrogate, which the tags of applications must not contain. */
@@ -63,9 +65,14 @@ export function tagTextIn(name: string): string {
   return name.slice(name.indexOf(INFIX) + INFIX.length);
 }
 
-/** Like `isTagName`, but for a key that a scan has returned. */
-export function isTagKey(key: Uint8Array): boolean {
-  return key.includes(0) && isTagName(byteString(new Block(key), 0, key.length));
+/**
+ * Returns true if a scan has found the key of a tag or the mark of a failure. `clear` neither deletes nor counts those. The key of a tag
+ * records its deletes, which the loads in flight must still see.
+ */
+export function isReservedKey(key: Uint8Array): boolean {
+  if (!key.includes(0)) return false;
+  const name = byteString(new Block(key), 0, key.length);
+  return isTagName(name) || name.endsWith(FAILURE_SUFFIX);
 }
 
 export function isTagName(name: string): boolean {

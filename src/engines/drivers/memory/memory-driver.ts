@@ -2,10 +2,12 @@
  * The driver for a `CacheMemory`. It uses the same store and the same load leases as a Nuthatch node, so a cache
  * behaves the same way on both. Its calls never miss a deadline.
  */
+
 import { Block } from '../../../base/index.js';
 import { incrementCounter, type LeaseAnswer, type Ref, TAG } from '../../../store/index.js';
 import { utf8Text } from '../../connection/string-decoders.js';
 import { ClientError, ReplyFailure } from '../../errors/errors.js';
+import { isReservedKey } from '../../keys/tag-names.pure.js';
 import { realQueueMicrotask } from '../../time/time-source.js';
 import type { Serializer } from '../../values/serializer.js';
 import {
@@ -201,7 +203,8 @@ export class MemoryDriver implements Engine {
         cursor = store.scan(DB, cursor, (ref) => {
           if (store.type(ref) === TAG) return;
           const key = keyOf(store, ref);
-          if (key.subarray(0, wanted.length).equals(wanted)) found.push(new Block(key));
+          if (key.subarray(0, wanted.length).equals(wanted) && !isReservedKey(key))
+            found.push(new Block(key));
         });
         for (const key of found) if (this.#remove((key.bytes as Buffer).toString('utf8'), key)) deleted++;
       } while (cursor !== 0);

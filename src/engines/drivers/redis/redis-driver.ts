@@ -11,7 +11,7 @@ import type { Reply } from '../../../resp/index.js';
 import type { Argument } from '../../connection/command-encoder.js';
 import { utf8Text } from '../../connection/string-decoders.js';
 import { ClientError, isDenied, ReplyFailure } from '../../errors/errors.js';
-import { isTagKey, NO_TAGS } from '../../keys/tag-names.pure.js';
+import { NO_TAGS } from '../../keys/tag-names.pure.js';
 import { leaseClock, leftMs } from '../../time/time-source.js';
 import type { Answer, FailedAnswer } from '../answer.js';
 import { failedAnswer, withTags } from '../answer.js';
@@ -526,9 +526,8 @@ export class RedisDriver implements Engine {
     this.#raiseBarriersFor(prefix);
     await this.#scripts.unsent.allSent();
     const prefixBytes = Buffer.from(prefix);
-    // The keys of tags stay. They record the deletes of tags, which the loads in flight must still see.
     const removeAll = (keys: Uint8Array[], ms: number): Promise<number>[] =>
-      keys.filter((key) => !isTagKey(key)).map((key) => remove(key, ms).then(Number));
+      keys.map((key) => remove(key, ms).then(Number));
     try {
       // This deletes the key that equals the prefix. Because this is a write, it also makes `clear` fail on a replica,
       // where the scan could miss keys.
