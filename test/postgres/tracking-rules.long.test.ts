@@ -277,6 +277,27 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
     await change(rename('events', 1), { e1: 'new' });
   });
 
+  scenario('does not count a pending answer about schemas as a wait of the loader', [], async (shop) => {
+    await shop.read('first', () => shop.name(USER, 2));
+    let answer = (): void => {};
+    const pending = new Promise<void>((resolve) => {
+      answer = resolve;
+    });
+    const { latest } = Analyses.prototype;
+    using lookUp = vi.spyOn(Analyses.prototype, 'latest');
+    lookUp.mockImplementationOnce(function (this: Analyses, ...given) {
+      void Promise.all([pending]);
+      return latest.apply(this, given);
+    });
+    await shop.read('user', async () => {
+      await shop.name(USER, 1);
+      await sleep(1);
+      runOutside(answer);
+      return shop.name(USER, 1);
+    });
+    await shop.change(NOTHING, {});
+  });
+
   scenario(
     'analyzes a text for each search path',
     ['keepsSession'],
