@@ -18,7 +18,11 @@ describe('the command index', () => {
       const mixed = [...spec.name].map((char, i) => (i % 2 ? char : char.toUpperCase())).join('');
       assert.equal(find(index, mixed), spec);
       assert.equal(find(index, `${spec.name}x`), undefined);
-      assert.equal(find(index, spec.name.slice(0, -1)), undefined);
+      const shorter = spec.name.slice(0, -1);
+      assert.equal(
+        find(index, shorter),
+        commandTable.find(({ name }) => name === shorter),
+      );
     }
     for (const name of [
       '',

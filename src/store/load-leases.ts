@@ -36,6 +36,7 @@
  */
 import { type Block, byteString } from '../base/index.js';
 import { Barriers } from './barriers.js';
+import { KeyMarks } from './key-marks.js';
 import type { Ref } from './layout.js';
 import type { Grant, LeaseClient, LeaseRecord, LeaseState } from './lease-record.js';
 import { databaseOf, LeaseTable, leaseId } from './lease-table.js';
@@ -116,6 +117,7 @@ export type FillOutcome = 'accepted' | 'refused' | 'too large';
 export class LoadLeases {
   readonly records: LeaseTable;
   readonly barriers = new Barriers();
+  readonly marks = new KeyMarks();
   /** Called after the entry of a tag has been created, or its lifetime has been extended. */
   onTagKept: (name: Block, isNew: boolean) => void = () => {};
   readonly #store: LeasedStore;

@@ -5,7 +5,8 @@
  *
  * 1. No read returns a value that contains a row from before an acknowledged invalidation.
  * 2. A value that is built from a stale one is never stored.
- * 3. Deleting the tag of a row loads only the values that contain that row.
+ * 3. Deleting the tag of a row, or the keys whose loaders query it, loads only the values that contain that row.
+ * 4. If the caches have different versions, no value contains one of another version.
  *
  * MODEL_RUNS sets the number of sequences, and MODEL_SEED the seed.
  */
@@ -24,7 +25,16 @@ import { CACHES, nearMayLag, nearMode, nearModes, rarely, SMALL_LIMITS } from '.
 import { SlowLinks } from './slow-links.js';
 
 const COMMANDS = 5;
-const INVALIDATIONS = ['deleteByTag', 'expireByTag', 'deleteMany', 'deleteByPrefix', 'clear'] as const;
+/** These name only the keys whose own loaders query the row. */
+const CHANGES_OF_KEYS = ['delete', 'expire', 'set', 'writeThrough', 'deleteByKeyPrefix'] as const;
+const INVALIDATIONS = [
+  'deleteByTag',
+  'expireByTag',
+  'deleteMany',
+  'deleteByPrefix',
+  'clear',
+  ...CHANGES_OF_KEYS,
+] as const;
 export type Invalidation = (typeof INVALIDATIONS)[number];
 
 const cache = fc.constantFrom(...CACHES);
@@ -37,6 +47,7 @@ const setups = fc.record({
   hasGrace: rarely,
   hasKeyPrefix: fc.boolean(),
   hasSmallLimits: rarely,
+  versions: fc.constantFrom([], [], [], [1, 1, 1], [undefined, 2, 2], [1, 1, 2]),
   delaysMs: fc.array(fc.constantFrom(0, 0, 0, 0, 0, 0, 1, 3), { minLength: 7, maxLength: 7 }),
 });
 type Setup = typeof setups extends fc.Arbitrary<infer T> ? T : never;
@@ -66,7 +77,7 @@ function commandsOf(
       padding: fc.constantFrom(0, 0, 40),
       overlaps: rarely,
     }),
-    command(2, 'changeQuietly', { cache, row }),
+    command(2, 'changeQuietly', { cache, row, kind: fc.constantFrom('deleteByTag', 'delete') }),
     command(2, 'disturb', {
       how: fc.constantFrom('scripts', 'scripts', 'connections', 'resize', 'hand-over'),
     }),
@@ -134,7 +145,7 @@ class ComposedWorld {
   readonly #graph: Graph;
   readonly #caches: Cache[];
   readonly #values: Values;
-  /** For each row, the newest version whose change has been acknowledged, with and without `expireByTag`. */
+  /** For each row, the newest version whose change has been acknowledged, with and without `expire` and `expireByTag`. */
   readonly #invalidated = ROWS.map(() => 0);
   readonly #deleted = ROWS.map(() => 0);
   readonly #running: Promise<unknown>[] = [];
@@ -183,7 +194,7 @@ class ComposedWorld {
     const readers = CACHES.filter((index) => index !== change.cache);
     const reads = this.#graph.map(({ key }, at) => keepReading(readers[at % readers.length], key));
     this.#links.slowest = [change.cache, change.slowServer];
-    const invalidated = this.#invalidate(change).finally(() => {
+    const invalidated = this.#invalidate(change, !change.overlaps).finally(() => {
       this.#links.slowest = undefined;
       isOver = true;
     });
@@ -192,7 +203,11 @@ class ComposedWorld {
     await (change.overlaps ? void done.catch(() => {}) : done);
   }
 
-  async changeQuietly({ cache: index, row: changed }: Pick<Change, 'cache' | 'row'>): Promise<void> {
+  async changeQuietly({
+    cache: index,
+    row: changed,
+    kind,
+  }: Pick<Change, 'cache' | 'row' | 'kind'>): Promise<void> {
     await Promise.all([...this.#running, this.#resizing]);
     const readInOrder = async (): Promise<void> => {
       await Promise.all(this.#caches.map((opened) => opened.settled()));
@@ -206,9 +221,10 @@ class ComposedWorld {
       await readInOrder();
     }
     const isWarm = this.#values.loads.length === 0;
-    await this.#invalidate({ cache: index, row: changed, kind: 'deleteByTag', padding: 0 });
+    await this.#invalidate({ cache: index, row: changed, kind, padding: 0 });
     await readInOrder();
-    if (this.#isDisturbed) return;
+    // A node that has taken over keys makes the next write delete all values that are built from others.
+    if (this.#isDisturbed || (kind === 'delete' && this.#mayLackMarks)) return;
     assert.ok(isWarm, `these values are never stored: ${this.#values.loads}`);
     const expected = this.#values.keysWith(changed);
     const { loads } = this.#values;
@@ -238,28 +254,51 @@ class ComposedWorld {
     for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason;
   }
 
-  async #invalidate({
-    cache: index,
-    row: changed,
-    kind,
-    padding,
-  }: Omit<Change, 'slowServer' | 'overlaps'>): Promise<void> {
-    const opened = this.#caches[index];
+  async #invalidate(
+    { cache: index, row: changed, kind, padding }: Omit<Change, 'slowServer' | 'overlaps'>,
+    isAlone = true,
+  ): Promise<void> {
+    const [root, opened] = [this.#caches[index], this.#partOf(index)];
     const version = ++this.#values.versions[changed];
     // The outer values come first, which is the order in which they can be rebuilt from the inner ones.
     const keys = this.#values
       .keysWith(changed)
       .reverse()
       .flatMap((key) => [key, ...Array.from({ length: padding }, (_, at) => `${key}:${at}`)]);
+    const eachSource = (change: (key: string) => Promise<unknown>) =>
+      Promise.all(this.#graph.filter((node) => node.row === changed).map(({ key }) => change(key)));
+    // A later write of the same row may overtake this one, which `set` does not prevent.
+    const eachWritten = (
+      write: (key: string, value: () => Built, tags: string[]) => Promise<unknown>,
+      mayWrite = true,
+    ) =>
+      eachSource((key) =>
+        mayWrite && key.startsWith('v0')
+          ? write(key, () => this.#values.of(changed, this.#setup.versions[index]), [`row:${changed}`])
+          : opened.delete(key),
+      );
     await {
+      delete: () => eachSource((key) => opened.delete(key)),
+      expire: () => eachSource((key) => opened.expire(key)),
+      set: () => eachWritten((key, value, tags) => opened.set(key, value(), { tags }), isAlone),
+      writeThrough: () => eachWritten((key, value, tags) => opened.writeThrough(key, value, { tags })),
+      deleteByKeyPrefix: () => eachSource((key) => opened.deleteByPrefix(key)),
       deleteByTag: () => opened.deleteByTag(`row:${changed}`),
       expireByTag: () => opened.expireByTag(`row:${changed}`),
       deleteMany: () => opened.deleteMany(keys),
       deleteByPrefix: () => opened.deleteByPrefix('v'),
-      clear: () => (opened.prefix === '' ? opened.deleteByPrefix('v') : opened.clear()),
+      clear: () => (root.prefix === '' ? opened : root).clear(),
     }[kind]();
     this.#invalidated[changed] = Math.max(this.#invalidated[changed], version);
-    if (kind !== 'expireByTag') this.#deleted[changed] = Math.max(this.#deleted[changed], version);
+    if (!kind.startsWith('expire')) this.#deleted[changed] = Math.max(this.#deleted[changed], version);
+  }
+
+  get #mayLackMarks(): boolean {
+    return !this.#engine.isRedis && this.#engine.ports.length > 1;
+  }
+
+  #partOf(index: number): Cache {
+    return this.#caches[index].part('part:', { version: this.#setup.versions[index] });
   }
 
   async #readEverything(): Promise<void> {
@@ -268,18 +307,20 @@ class ComposedWorld {
 
   async #read(index: number, key: string): Promise<void> {
     const [invalidated, deleted] = [[...this.#invalidated], [...this.#deleted]];
+    const version = this.#setup.versions[index];
     let outcome: Outcome | undefined;
-    const value: Built = await this.#values.read(this.#caches[index], key, (reported) => {
+    const value: Built = await this.#values.read({ cache: this.#partOf(index), version }, key, (reported) => {
       outcome = reported;
     });
     const shown = `cache ${index} read ${key} with the outcome '${outcome}': ${JSON.stringify(value)}`;
     const isStored = outcome === 'hit' || outcome === 'near' || outcome === 'stale';
     assert.ok(!(isStored && value.hasStaleParts), `A value with stale parts was stored, and ${shown}`);
+    assert.deepEqual(value.versions, [version ?? 0], `Another version is part of it, and ${shown}`);
     const mayLag =
       (outcome === 'near' && nearMayLag(this.#engine, this.#setup.near[index])) ||
       (index === 0 && this.#setup.reads === 'any');
     const oldest = outcome === 'stale' || value.hasStaleParts ? deleted : invalidated;
-    const isOutdated = value.rows.some((version, at) => version !== null && version < oldest[at]);
+    const isOutdated = value.rows.some((seen, at) => seen !== null && seen < oldest[at]);
     assert.ok(mayLag || !isOutdated, `After the versions [${oldest}] were acknowledged, ${shown}`);
   }
 }

@@ -23,6 +23,13 @@ export interface Built {
   /** The oldest version of each row that the value contains. An object with integer keys would not enter the working set. */
   readonly rows: readonly (number | null)[];
   readonly hasStaleParts: boolean;
+  /** The versions of the parts whose loaders have contributed to it, with 0 for none. */
+  readonly versions: readonly number[];
+}
+
+interface Reader {
+  readonly cache: Cache;
+  readonly version: number | undefined;
 }
 
 const keyOf = (level: number, at: number): string => `v${level}.${at}`;
@@ -67,8 +74,21 @@ export class Values {
     return [...this.#nodes.keys()].filter(contains);
   }
 
-  read(cache: Cache, key: string, onOutcome: OnOutcome): Promise<Built> {
-    return cache.getOrLoad(key, (context) => this.#load(cache, key, context), this.#options(key, onOutcome));
+  /** Returns a value that contains only this row. */
+  of(row: number | undefined, version = 0): Built {
+    return {
+      rows: ROWS.map((at) => (at === row ? this.versions[at] : null)),
+      hasStaleParts: false,
+      versions: [version],
+    };
+  }
+
+  read(reader: Reader, key: string, onOutcome: OnOutcome): Promise<Built> {
+    return reader.cache.getOrLoad(
+      key,
+      (context) => this.#load(reader, key, context),
+      this.#options(key, onOutcome),
+    );
   }
 
   #node(key: string): Node {
@@ -80,27 +100,30 @@ export class Values {
     return { tags: row === undefined || setsTag ? [] : [`row:${row}`], onOutcome };
   }
 
-  async #load(cache: Cache, key: string, context: Pick<LoadContext, 'tags'>): Promise<Built> {
+  async #load(reader: Reader, key: string, context: Pick<LoadContext, 'tags'>): Promise<Built> {
     const { row, setsTag, parts } = this.#node(key);
-    const rows = ROWS.map((at) => (at === row ? this.versions[at] : null));
+    const own = this.of(row, reader.version);
+    const [rows, versions] = [[...own.rows], new Set(own.versions)];
     this.loads.push(key);
     if (row !== undefined && setsTag) context.tags = [`row:${row}`];
     let hasStaleParts = false;
     const onOutcome: OnOutcome = (outcome) => {
       hasStaleParts ||= outcome === 'stale';
     };
-    for (const value of await Promise.all(parts.map((part) => this.#readPart(cache, part, onOutcome)))) {
+    for (const value of await Promise.all(parts.map((part) => this.#readPart(reader, part, onOutcome)))) {
       hasStaleParts ||= value.hasStaleParts;
+      for (const version of value.versions) versions.add(version);
       for (const [at, version] of value.rows.entries())
         if (version !== null) rows[at] = Math.min(rows[at] ?? version, version);
     }
-    return { rows, hasStaleParts };
+    return { rows, hasStaleParts, versions: [...versions] };
   }
 
-  async #readPart(cache: Cache, { key, how }: Node['parts'][number], onOutcome: OnOutcome): Promise<Built> {
+  async #readPart(reader: Reader, { key, how }: Node['parts'][number], onOutcome: OnOutcome): Promise<Built> {
+    const { cache } = reader;
     if (how === 'getOrLoadMany') {
       const load = async (_keys: unknown, context: Pick<LoadContext, 'tags'>) => ({
-        [key]: await this.#load(cache, key, context),
+        [key]: await this.#load(reader, key, context),
       });
       return (await cache.getOrLoadMany<Built>([key], load, this.#options(key, onOutcome)))[0] as Built;
     }
@@ -111,6 +134,6 @@ export class Values {
       ticket?.release();
       found = value;
     }
-    return found ?? this.read(cache, key, onOutcome);
+    return found ?? this.read(reader, key, onOutcome);
   }
 }

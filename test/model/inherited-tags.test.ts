@@ -67,6 +67,10 @@ const readers: Record<string, Reader> = {
   'Keyv with readThrough': keyvReader(true),
 };
 
+const writers = new Set(
+  Object.entries(readers).flatMap(([name, reader]) => (/ and |^Keyv$/.test(name) ? reader : [])),
+);
+
 const slowly: State['query'] = (_, world) => world.after(20, () => 1);
 const fail = (): Promise<never> => Promise.reject(new Error('The query has failed.'));
 const makeStale = ({ readElsewhere, expire }: Scene): Promise<void> =>
@@ -168,18 +172,23 @@ async function findFault(
     expire: () => elsewhere.expireByTag(tag),
   });
   let builds = 0;
-  await outerLoads[outer](here, async () => {
+  const build = async (): Promise<string> => {
     await readInner(here);
     if (moment === 'during') await elsewhere[method](tag);
     builds++;
     return 'built';
-  });
+  };
+  await outerLoads[outer](here, build);
   await here.settled();
   if (builds !== 1) return `built ${builds} times`;
   const isCached = async (): Promise<boolean> =>
     [await here.get('outer'), await elsewhere.get('outer')].includes('built');
   if (moment === 'after') {
-    if (!(await isCached()) && !state.mayBeStale) return 'not stored';
+    // A write of the inner key invalidates the value that is being built from it. The next load finds that key, if it has a value.
+    if (!(await isCached()) && writers.has(reader))
+      await here.getOrLoad('outer', build, { forceFresh: true });
+    const mayWriteAgain = writers.has(reader) && state.query !== undefined;
+    if (!(await isCached()) && !state.mayBeStale && !mayWriteAgain) return 'not stored';
     await elsewhere[method](tag);
   }
   return (await isCached()) ? 'stale' : undefined;

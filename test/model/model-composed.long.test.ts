@@ -45,9 +45,13 @@ if (isFullRun) {
 for (const [name, kind] of [
   ['raisesNoBarrier', 'deleteByTag'],
   ['raisesNoBarrier', 'expireByTag'],
-  ['ignoresBarriers', 'deleteMany'],
-  ['ignoresBarriers', 'deleteByPrefix'],
+  ['ignoresBarriers', 'deleteByTag'],
   ['ignoresBarriers', 'clear'],
+  ['marksNoKeys', 'delete'],
+  ['ignoresMarks', 'expire'],
+  ['ignoresMarks', 'set'],
+  ['ignoresMarks', 'writeThrough'],
+  ['prefixesSpareDependents', 'deleteByKeyPrefix'],
   ['inheritsNoTags', 'deleteByTag'],
   ['storesStaleParts', 'expireByTag'],
 ] as const) {

@@ -5,6 +5,7 @@ import fc from 'fast-check';
 import { test } from 'vitest';
 import { Cache } from '#layers/client';
 import { mutants } from '#src/client/invalidate/retry-mutants.testkit.js';
+import { mutants as nestedMutants } from '#src/client/load/nested-mutants.testkit.js';
 import { eventually } from '../harness/eventually.js';
 import { methodCommands } from './commands.js';
 import { testComposedModel } from './composed-model.js';
@@ -28,6 +29,8 @@ test('a deleteMany that is retried leaves no stale value, at home or in a region
 
 for (const [name, mutant] of Object.entries(mutants)) {
   test(`the model of a retried deleteMany detects the mutant ${name}`, async (t) => {
+    // The keys of adapters have no marks, so these rules are all that protects them.
+    t.onTestFinished(nestedMutants.ignoresMarks());
     t.onTestFinished(mutant());
     await assert.rejects(checkPendingDeletes(50, false), /AssertionError/);
   });

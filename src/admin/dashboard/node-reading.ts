@@ -18,7 +18,8 @@ const dataCommands = new Set<string>([
   'spublish',
 ]);
 // These only manage a connection, except for the last one, with which the dashboard looks for cached queries.
-for (const name of ['lease.pushes', 'lease.acks', 'lease.tags', 'wait', 'scan']) dataCommands.delete(name);
+for (const name of ['lease.pushes', 'lease.acks', 'lease.tags', 'lease.marks', 'wait', 'scan'])
+  dataCommands.delete(name);
 
 /** The number of calls in each bucket. Bucket n holds the durations from 2^(n-1) to 2^n times FIRST_BUCKET_US. */
 type Histogram = readonly number[];

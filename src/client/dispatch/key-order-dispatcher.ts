@@ -20,6 +20,7 @@ import {
   type Engine,
   type EngineSource,
   isNested,
+  type KeyMarks,
   MAX_BACKLOG_WAIT_MS,
   NO_TAGS,
   OngoingWork,
@@ -66,6 +67,7 @@ export interface WaitingIncrements {
 
 export interface DispatcherOptions {
   readonly source: EngineSource;
+  readonly marks: KeyMarks;
   readonly batches: BatchWindows;
   readonly records?: OwnRecords;
   /** This is a function because the increments in turn need the Dispatcher. */
@@ -88,6 +90,8 @@ export class Dispatcher {
   /** See {@link DispatcherOptions.isBypassed}. */
   readonly isBypassed: (name: string) => boolean;
   readonly records: OwnRecords | undefined;
+  /** A command that changes what a key means for the application is sent through `marks.write`. */
+  readonly marks: KeyMarks;
   /** A call that has further steps besides its queued writes adds itself, so that `settled` waits for it. */
   readonly writes = new OngoingWork();
   /** A key is removed from each of these sets when a call stores a value in it, so that repeating a delete spares that value. */
@@ -104,6 +108,7 @@ export class Dispatcher {
     this.deadlineMs = options.deadlineMs;
     this.isBypassed = options.isBypassed;
     this.records = options.records;
+    this.marks = options.marks;
     this.#options = options;
     this.#source = options.source;
     this.#batches = options.batches;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
-import { ClientError, type EngineSource } from '../../engines/index.js';
+import { ClientError, type EngineSource, type KeyMarks } from '../../engines/index.js';
 import { BatchWindows } from '../batch/batch-windows.js';
 import { CacheWorld, read } from '../cache-world.testkit.js';
 import { Dispatcher } from './key-order-dispatcher.js';
@@ -14,6 +14,7 @@ function withWaitingCalls() {
   const batches = new BatchWindows({ keys: 1, bytes: 1_000 });
   const dispatcher: Dispatcher = new Dispatcher({
     source: {} as EngineSource,
+    marks: {} as KeyMarks,
     batches,
     increments: () => ({
       sendForKey: (name) => {

@@ -14,7 +14,7 @@ test('the scan that replaces pending deletes runs once, however long it takes', 
   await cache.deleteMany(Array.from({ length: retryQueueDefaults.maxKeys + 1 }, (_, i) => `user:${i}`));
   world.failure = undefined;
   world.answerMs = 20_000;
-  await world.pass(21_000);
+  await world.pass(41_000);
   assert.equal(world.calls.filter((call) => call === 'clear').length, 1);
   assert.equal(cache.stats().pendingInvalidations, 0);
 });
@@ -106,6 +106,8 @@ for (const where of ['at home', 'in a region'] as const) {
       }
       assert.equal(await read(world, frame()), 2);
     };
+    // The keys of adapters have no marks, so only the barrier protects them.
+    t.onTestFinished(mutants.ignoresMarks());
     await scenario();
     t.onTestFinished(mutants.raisesNoBarrier());
     await assert.rejects(scenario, assert.AssertionError);

@@ -141,7 +141,11 @@ export class Invalidator {
     this.#time = options.time;
     this.#prefix = options.prefix;
     this.#waitMs = options.waitMs;
-    this.#pump = new RetryPump(this.#target, { ...options, queue: { maxPauseMs: MAX_PAUSE_MS } });
+    this.#pump = new RetryPump(this.#target, {
+      ...options,
+      marks: options.dispatcher.marks,
+      queue: { maxPauseMs: MAX_PAUSE_MS },
+    });
     options.dispatcher.unwrittenKeys.add(this.#batched.unwritten);
     this.#unacknowledged = new UnacknowledgedInvalidations(options.dispatcher);
   }
@@ -210,7 +214,8 @@ export class Invalidator {
     const leftMs = allowPending ? 0 : this.#callerEndMs(node, sentMs + this.#waitMs, sentMs) - sentMs;
     const attemptMs = Math.min(ATTEMPT_MS, this.#waitMs, Math.max(this.#dispatcher.deadlineMs, leftMs));
     if (isTag) this.#pendingTags.begin(name);
-    const send = (engine: Engine): Promise<boolean> => sendInvalidation(engine, name, kind, attemptMs);
+    const send = (engine: Engine): Promise<boolean> =>
+      sendInvalidation(engine, this.#dispatcher.marks, name, kind, attemptMs);
     const sent = this.#dispatcher.change(name, { kind, send, isLate: isTag || request.isLate === true });
     if (kind === 'delete') this.#batched.deleted(name);
     return sent.then(
@@ -341,7 +346,13 @@ export class Invalidator {
       this.#local.forgetAll();
       try {
         const pageMs = Math.max(Math.min(ATTEMPT_MS, this.#waitMs), endMs - time.now());
-        return await sendClear(this.#dispatcher.engine, this.#barriers, prefix, pageMs);
+        return await sendClear(
+          this.#dispatcher.engine,
+          this.#barriers,
+          this.#dispatcher.marks,
+          prefix,
+          pageMs,
+        );
       } catch (error) {
         this.#reporter.rejection('clear', undefined, error);
         const isOver = time.now() + pauseMs > endMs || this.#isClosed;

@@ -171,7 +171,7 @@ test('when the retry queue is full, the region clears all keys with the common p
   for (const letter of 'ab') stage.region.invalidate(`p:user:${letter.repeat(LONG)}`, 'delete');
   await stage.pass(1_000);
   stage.heal();
-  await stage.pass(100);
+  await stage.pass(200);
   assert.deepEqual([await stage.has('p:user:1'), await stage.has('p:org:1')], [false, true]);
   assert.equal(stage.region.stats().pendingInvalidations, 0);
 });
@@ -252,7 +252,7 @@ test('a denied invalidation is sent once and reported as lost, and later ones st
   stage.region.invalidate(tagName('p:', 'red'), 'expire');
   stage.region.clear('p:user:');
   await stage.pass(MINUTE_MS);
-  assert.equal(stage.calls.length, 3);
+  assert.equal(stage.calls.length, 4, 'the tag is sent with its group');
   assert.equal(stage.region.stats().pendingInvalidations, 0);
   assert.deepEqual(stage.lost.flatMap(({ keys }) => keys).sort(), [tagName('', 'red'), 'a']);
   assert.deepEqual(
@@ -294,7 +294,10 @@ test('a tag is sent like a key, and the whole cache is cleared in the region whe
   const stage = new Stage();
   stage.region.invalidate(tagName('p:', 'team:1'), 'expire');
   await stage.pass(100);
-  assert.deepEqual(stage.calls, ['invalidateTag p:\0tag:team:1']);
+  assert.deepEqual(stage.calls, [
+    'invalidateTag p:\0tag:team:1',
+    'invalidateTag p:\0tag\0tag:nuthatch-group:15',
+  ]);
   await stage.fill('p:user:1', 'other');
   stage.cut();
   for (const letter of 'ab') stage.region.invalidate(tagName('p:', `team:${letter.repeat(LONG)}`), 'delete');

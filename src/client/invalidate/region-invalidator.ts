@@ -26,6 +26,8 @@ import {
   type InvalidationKind,
   isDenied,
   jsonSerializer,
+  KeyMarks,
+  KeyTags,
   pause,
   ReplyFailure,
   silentListener,
@@ -99,11 +101,13 @@ export class Region {
       if (problem === undefined) this.#retryNow();
     };
     const barriers = new Barriers(options.prefix, options.time);
+    const marks = new KeyMarks(new KeyTags(options.prefix), () => this.#source.engine);
     const engineOptions = {
       serializer: jsonSerializer,
       leaseMs: behaviorDefaults.leaseMs,
       near: { kind: 'off' } as const,
       barriers,
+      marks,
     };
     const queue = {
       maxKeys: MAX_KEYS,
@@ -115,7 +119,7 @@ export class Region {
       againMs: databaseLagMs,
     };
     this.#barriers = barriers;
-    this.#pump = new RetryPump(this.#target, { ...options, barriers, queue });
+    this.#pump = new RetryPump(this.#target, { ...options, barriers, marks, queue });
     this.#source = startEngine({ ...silentListener, onReachability }, engineOptions);
   }
 

@@ -24,6 +24,7 @@ import {
   isDenied,
   isExiting,
   isTagName,
+  type KeyMarks,
   sendOnExit,
   type Timer,
   type TimeSource,
@@ -62,6 +63,7 @@ export interface RetryTarget {
 export interface RetryPumpOptions {
   readonly queue: Partial<RetryQueueOptions>;
   readonly barriers: Barriers;
+  readonly marks: KeyMarks;
   /** True if the prefix of the barriers is only the `keyPrefix` of a Redis client, under which the application has other keys too. */
   readonly isPrefixShared?: boolean;
   readonly time: TimeSource;
@@ -75,6 +77,7 @@ export class RetryPump {
   readonly queue: RetryQueue;
   readonly #target: RetryTarget;
   readonly #barriers: Barriers;
+  readonly #marks: KeyMarks;
   readonly #time: TimeSource;
   readonly #isUnsent: boolean;
   /** A cache without a prefix of its own must not delete by prefix, because that could delete the keys of other programs. */
@@ -88,10 +91,11 @@ export class RetryPump {
 
   constructor(
     target: RetryTarget,
-    { queue, barriers, isPrefixShared, time, random, longestMs }: RetryPumpOptions,
+    { queue, barriers, marks, isPrefixShared, time, random, longestMs }: RetryPumpOptions,
   ) {
     this.#target = target;
     this.#barriers = barriers;
+    this.#marks = marks;
     this.#time = time;
     this.#isUnsent = queue.isUnsent === true;
     this.#mayWiden = barriers.prefix !== '' && !isPrefixShared;
@@ -144,7 +148,7 @@ export class RetryPump {
       // If an earlier attempt has succeeded, this one could delete a value that was written since. For the same reason,
       // the acknowledgement is recorded before the next write of the key has its turn.
       if (this.queue.attemptFor(attempt.node, attempt.name, attempt.sentMs) === undefined) return;
-      await sendInvalidation(engine, attempt.name, attempt.kind, ATTEMPT_MS);
+      await sendInvalidation(engine, this.#marks, attempt.name, attempt.kind, ATTEMPT_MS);
       this.#acknowledge(attempt);
     });
     void this.#watch(attempt, sent);
@@ -168,7 +172,7 @@ export class RetryPump {
         attempts.map(({ name, kind }) =>
           this.#target.inTurn(
             name,
-            async (engine) => void (await sendInvalidation(engine, name, kind, ATTEMPT_MS)),
+            async (engine) => void (await sendInvalidation(engine, this.#marks, name, kind, ATTEMPT_MS)),
           ),
         ),
       );
@@ -199,7 +203,7 @@ export class RetryPump {
     const { prefix } = this.#barriers;
     if (scope === 'prefix' && !this.#mayWiden) return;
     const scanned = name.startsWith(prefix) && !isTagName(name) ? name : prefix;
-    await sendClear(this.#target.engine(), this.#barriers, scanned, SCAN_PAGE_MS);
+    await sendClear(this.#target.engine(), this.#barriers, this.#marks, scanned, SCAN_PAGE_MS);
     this.#acknowledge(attempt);
   }
 
@@ -213,7 +217,7 @@ export class RetryPump {
       try {
         await target.inTurn(name, async (engine) => {
           if (target.spares?.(name)) return;
-          await engine.remove(name, ATTEMPT_MS);
+          await sendInvalidation(engine, this.#marks, name, 'delete', ATTEMPT_MS);
           target.onReply(one);
         });
       } catch (error) {

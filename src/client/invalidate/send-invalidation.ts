@@ -7,6 +7,7 @@ import {
   type Engine,
   type InvalidationKind,
   isTagName,
+  type KeyMarks,
   ReplyFailure,
 } from '../../engines/index.js';
 
@@ -19,18 +20,28 @@ export const ATTEMPT_MS = 1_000;
  */
 export function sendInvalidation(
   engine: Engine,
+  marks: KeyMarks,
   name: string,
   kind: InvalidationKind,
   deadlineMs: number,
 ): Promise<boolean> {
-  if (isTagName(name)) return engine.invalidateTag(name, kind, deadlineMs).then(() => true);
-  return kind === 'delete' ? engine.remove(name, deadlineMs) : engine.markStale(name, deadlineMs);
+  if (isTagName(name)) {
+    const sent = [
+      engine.invalidateTag(name, kind, deadlineMs),
+      marks.invalidateGroupOf(name, kind, deadlineMs),
+    ];
+    return Promise.all(sent).then(() => true);
+  }
+  return marks.write(name, kind, deadlineMs, () =>
+    kind === 'delete' ? engine.remove(name, deadlineMs) : engine.markStale(name, deadlineMs),
+  );
 }
 
-/** Deletes the keys with a prefix. It resolves to their number. */
+/** Deletes the keys with a prefix, and the values that may be built from them. It resolves to the number of those keys. */
 export async function sendClear(
   engine: Engine,
   barriers: Barriers,
+  marks: KeyMarks,
   prefix: string,
   deadlineMs: number,
 ): Promise<number> {
@@ -38,6 +49,7 @@ export async function sendClear(
     cover(prefix);
     return engine.clear(prefix, deadlineMs);
   });
+  if (prefix !== barriers.prefix) await marks.deleteDependents(Math.min(deadlineMs, ATTEMPT_MS));
   // On Redis, the barrier is in a key of the cache. Unless loaders use that key, `clear` should not leave it behind.
   await barriers.settled();
   return count;

@@ -12,6 +12,7 @@ import {
   type Engine,
   type InvalidationKind,
   isShortLivedTagName,
+  type KeyMarks,
   MemoryDriver,
   sendOnExit,
   warnOnExit,
@@ -27,11 +28,16 @@ export interface StartedInvalidation {
 /** It is undefined for an invalidation that need not be sent on exit. */
 export type Unacknowledged = ListEntry<StartedInvalidation> | undefined;
 
+interface Source {
+  readonly engine: Engine;
+  readonly marks: KeyMarks;
+}
+
 export class UnacknowledgedInvalidations {
-  readonly #source: { readonly engine: Engine };
+  readonly #source: Source;
   readonly #started = new LinkedList<StartedInvalidation>();
 
-  constructor(source: { readonly engine: Engine }) {
+  constructor(source: Source) {
     this.#source = source;
   }
 
@@ -51,7 +57,8 @@ export class UnacknowledgedInvalidations {
   readonly #onExit = (): void => {
     // A socket takes only so much in one write, and the newest invalidations are the least likely to have been sent.
     for (const { name, kind } of this.#started.values().reverse())
-      if (kind !== 'clear') sendInvalidation(this.#source.engine, name, kind, ATTEMPT_MS).catch(() => {});
+      if (kind !== 'clear')
+        sendInvalidation(this.#source.engine, this.#source.marks, name, kind, ATTEMPT_MS).catch(() => {});
     warnOnExit({
       code: 'EXIT_BEFORE_INVALIDATION',
       message:

@@ -105,3 +105,14 @@ function invalidKeyMessage(key: unknown, noun: string): string {
     return `${expected}, but is the ${typeof key} ${key}. Use String(id).`;
   return `${expected}, but is ${key === undefined || key === null ? key : `of type ${typeof key}`}.`;
 }
+
+/** Returns the names of the keys. A batch reports the invalid ones, so they are left out here. */
+export function validNames(prefix: string, keys: readonly string[]): string[] {
+  return keys.flatMap((key) => {
+    try {
+      return nameOf(prefix, key);
+    } catch {
+      return [];
+    }
+  });
+}

@@ -32,6 +32,8 @@ export interface NestedRead {
 export interface AdmittedLoad {
   /** True if a loader is currently reading the key of this load. */
   readonly hasNestedReaders: boolean;
+  /** False for the query of an adapter, which reads nothing through a cache. */
+  readonly mayRead: boolean;
   createNestedReads(permit: LoadPermit, loads: readonly this[]): unknown;
 }
 
@@ -42,6 +44,8 @@ const GRACE_MS = 5;
 const permits = processWide('permits', () => new AsyncLocalStorage<LoadPermit>());
 /** The number of loaders that are running in this process. */
 export const runningLoaders = processWide('runningLoaders', () => ({ count: 0 }));
+/** The permits of those loaders. */
+export const runningPermits = processWide('runningPermits', () => new Set<LoadPermit>());
 
 /** Returns the permit of the current loader, or undefined if the calling code is not running inside a loader. */
 export function currentPermit(): LoadPermit | undefined {
@@ -80,6 +84,7 @@ export class LoadPermit {
     this.#time = time;
     this.#holders = holders;
     runningLoaders.count++;
+    runningPermits.add(this);
   }
 
   addLoad(load: AdmittedLoad): void {
@@ -138,6 +143,7 @@ export class LoadPermit {
     this.onEnd?.();
     // If the permit is waiting to resume, `#resume` calls `leave` later.
     if (this.#resuming === undefined) this.#group.leave(this.#state);
+    runningPermits.delete(this);
     if (--runningLoaders.count === 0) permits.disable();
   }
 

@@ -34,10 +34,10 @@ export function leaveOnAbort(flights: SingleFlight<Caller>, caller: Caller, sign
 }
 
 /** Resolves when `work` has finished or the signal has aborted. `work` must not reject. */
-export function untilAborted(work: Promise<void>, signal: AbortSignal | undefined): Promise<void> {
+export function untilAborted(work: Promise<unknown>, signal: AbortSignal | undefined): Promise<unknown> {
   if (signal === undefined) return work;
   if (signal.aborted) return Promise.resolve();
-  return new Promise((resolve) => void work.then(onAbort(signal, resolve)).then(resolve));
+  return new Promise<void>((resolve) => void work.then(onAbort(signal, resolve)).then(resolve));
 }
 
 /** Calls `leave` when the signal aborts. Returns a function that stops listening. */

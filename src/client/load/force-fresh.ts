@@ -8,11 +8,11 @@
  * If the value was fresh, the server grants a new load lease in the same step. Should the loader fail, that lease can undo
  * the mark. Any invalidation revokes it, and so does another forced call, which must never receive the previous value.
  *
- * Unlike `expire`, the mark is neither retried nor sent to other regions. If it fails, the call bypasses the cache.
+ * The values that were built from the key become stale too. Unlike `expire`, the mark is neither retried nor sent to other regions. If it fails, the call bypasses the cache.
  */
 
 import { type Answer, toLoad } from '../../engines/index.js';
-import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
+import type { Change, Dispatcher } from '../dispatch/key-order-dispatcher.js';
 
 export class ForcedReads {
   readonly #dispatcher: Dispatcher;
@@ -27,9 +27,10 @@ export class ForcedReads {
    * Resolves to the server's first answer after the key has been marked as stale.
    *
    * @param ask Reads the key from its primary, and asks for its load lease unless it has a fresh value.
+   * @param isNested True for a call inside a loader, whose own value must not become stale.
    */
-  async markStaleAndAsk(name: string, ask: () => Promise<Answer>): Promise<Answer> {
-    const marked = this.#mark(name).then(
+  async markStaleAndAsk(name: string, ask: () => Promise<Answer>, isNested: boolean): Promise<Answer> {
+    const marked = this.#mark(name, isNested).then(
       (token) => ({ token }),
       (error: unknown) => ({ error }),
     );
@@ -50,20 +51,25 @@ export class ForcedReads {
   }
 
   /** Resolves to the token of a load lease, if the server has granted one. */
-  async #mark(name: string): Promise<string | undefined> {
+  async #mark(name: string, isNested: boolean): Promise<string | undefined> {
     const dispatcher = this.#dispatcher;
+    const withDependents = <T>(send: Change<T>['send']): Change<T>['send'] =>
+      isNested ? send : (engine, ms) => dispatcher.marks.write(name, 'expire', ms, () => send(engine, ms));
     if (this.#forcing.has(name)) {
       // The earlier call makes the value stale, so this one has nothing to undo. Plain marks can be merged in the queue.
       await dispatcher.change(name, {
-        kind: 'expire',
-        send: (engine, deadlineMs) => engine.markStale(name, deadlineMs),
+        // An `expire` that is merged with this one relies on it to reach the dependents.
+        ...(!isNested && { kind: 'expire' }),
+        send: withDependents((engine, deadlineMs) => engine.markStale(name, deadlineMs)),
       });
       return undefined;
     }
     this.#forcing.add(name);
     try {
       // This mark must not be merged with an `expire`, which could then be undone.
-      return await dispatcher.change(name, { send: (engine, deadlineMs) => engine.force(name, deadlineMs) });
+      return await dispatcher.change(name, {
+        send: withDependents((engine, deadlineMs) => engine.force(name, deadlineMs)),
+      });
     } finally {
       this.#forcing.delete(name);
     }

@@ -260,7 +260,7 @@ export class GetOrLoad {
     const { options, owner } = load.request;
     const stored = mayCallApplication(codec, options.schema)
       ? owner.runInAsyncScope(readAnswer, undefined, codec, hit, options.schema)
-      : readAnswer(codec, hit, undefined);
+      : readAnswer(codec, hit, options.schema);
     if (stored === undefined) this.#onUnreadable(load, hit);
     else this.serveHit(load, 'hit', hit, stored, sentMs);
   }

@@ -179,7 +179,7 @@ class StoredRead extends KeyRead<unknown> {
     else counts.staleHits++;
     if (this.outer !== undefined && !isHit) warnOfStaleRead(reporter.keyOf(this.name));
     if (this.outer !== undefined)
-      this.outer.inherit(codec.prefix, this.options.tags, isHit ? lineageOfHit(answer) : STALE);
+      this.outer.inherit(codec.prefix, this.options.tags, isHit ? lineageOfHit(answer) : STALE, this.name);
     else if (isHit) this.offerHit(stored, answer);
     this.report?.(isHit ? 'hit' : 'stale', this.key);
     return stored.forReader('exclusive');

@@ -4,7 +4,7 @@ import type { LoadPermit } from '../limit/load-permit.js';
 import { leaveOnAbort } from './abort-callers.js';
 import { type Caller, whenSettled } from './load-request.js';
 import type { LoadServices } from './load-services.js';
-import { nestedReadsOf, passOn } from './nested-reads.js';
+import { nestedReadsOf } from './nested-reads.js';
 import type { Load } from './single-flight.pure.js';
 
 /**
@@ -34,9 +34,9 @@ function joinFromLoader(cache: LoadServices, name: string, caller: Caller, withi
   const nested = nestedReadsOf(within);
   const { options, wait } = caller.request;
   const inherit = (): void => {
-    const key = reporter.keyOf(name);
-    const read = { prefix: codec.prefix, key, tags: options.tags, isAwaited: wait?.isAwaited === true };
-    if (nested !== undefined && !nested.loads(reporter, name)) passOn(nested, read, caller.lineage);
+    // A prefetch that outlasts its loader concerns no value.
+    if (nested === undefined || (nested.state !== 'running' && wait?.isAwaited !== true)) return;
+    if (!nested.loads(reporter, name)) nested.inherit(codec.prefix, options.tags, caller.lineage, name);
   };
   whenSettled(caller, inherit);
   cycles.addNestedRead(name, caller, within);

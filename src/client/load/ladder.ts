@@ -3,7 +3,7 @@
  * ends at the first rung that applies:
  *
  *   lookUp    1. The near cache has the value.    The read returns it, without a round trip.
- *   descend   2. A loader has made the read.      It waits for the barriers, and goes to the server (nested-reads.ts).
+ *   descend   2. A loader has made the read.      It waits for the barriers and its mark, and goes to the server (nested-reads.ts).
  *             3. The working set has the key.     It waits for a confirmation (near/working-set.ts), and then ends in one of
  *                                                 the three ways that `#afterConfirmation` lists.
  *             4. Otherwise                        It goes to the server.
@@ -14,7 +14,7 @@
  * A near-cache hit allocates nothing here. The methods that it passes have no closures, because V8 would allocate their
  * context on every call. Until a read goes to the server, its name is unchecked (see `uncheckedNameOf`).
  */
-import type { Confirmation } from '../../engines/index.js';
+import type { Confirmation, KeyMarks } from '../../engines/index.js';
 import type { CacheCore } from '../cache-core.js';
 import { checkedNameOf, escapeName } from '../keys/key-names.js';
 import { currentPermit, runningLoaders } from '../limit/load-permit.js';
@@ -24,7 +24,7 @@ import { NOT_KEPT, type WorkingSet } from '../near/working-set.js';
 import type { OutcomeListener } from '../observe/outcomes.js';
 import type { ReadOptions, ResolvedLoadOptions } from '../options/call-options.js';
 import { throwIfAborted } from './abort-callers.js';
-import { type NestedReads, outerLoadOf } from './nested-reads.js';
+import { type NestedReads, readerOf } from './nested-reads.js';
 
 /** A read of one key that has missed the near cache. */
 export interface Read<I> {
@@ -54,12 +54,15 @@ export interface ReadKind<I, R> {
 }
 
 export class Ladder {
+  /** See `ReadKeys`. */
+  readonly marks: KeyMarks | undefined;
   readonly #core: CacheCore;
   readonly #near: NearValues | undefined;
   /** The default options of the cache or part. */
   readonly #defaults: ResolvedLoadOptions;
 
-  constructor(core: CacheCore, defaults: ResolvedLoadOptions) {
+  constructor(core: CacheCore, defaults: ResolvedLoadOptions, isAdapted: boolean) {
+    this.marks = isAdapted || defaults.staysInRegion ? undefined : core.marks;
     this.#core = core;
     this.#near = core.near;
     this.#defaults = defaults;
@@ -69,7 +72,7 @@ export class Ladder {
   lookUp(name: string, reader: NearReader, options: ReadOptions | undefined): Promise<unknown> | undefined {
     if (options !== undefined && needsServer(options)) return undefined;
     if (runningLoaders.count !== 0 && this.outerLoadOf(name) !== undefined) return undefined;
-    return this.#near?.getAccepted(name, reader, this.#defaults.schema);
+    return this.#near?.get(name, reader, this.#defaults.schema);
   }
 
   /** Continues a read of one key after the near-cache lookup, whose result is `hit`. It rejects instead of throwing. */
@@ -107,16 +110,16 @@ export class Ladder {
   descend<I, R>(kind: ReadKind<I, R>, read: Read<I>): Promise<R> {
     const { name, key, options } = read;
     const outer = this.outerLoadOf(name);
-    if (outer !== undefined) return nested(kind, read, outer);
+    if (outer !== undefined) return nested(kind, read, outer, this.marks);
     const mayWait = kind.reader === 'get' || mayLoadWait(options);
     const confirmation = mayWait ? this.#near?.confirm(name, this.#defaults.schema) : undefined;
     if (confirmation !== undefined) return this.#afterConfirmation(confirmation, kind, read);
     return kind.fromServer(checkedNameOf(name, key), read);
   }
 
-  /** Returns the running loader that is making this read, unless the key is one of its own. */
+  /** Returns the loader that is making this read, unless the key is one of its own. */
   outerLoadOf(name: string): NestedReads | undefined {
-    return currentPermit() && outerLoadOf(this.#core.reporter, escapeName(name));
+    return currentPermit() && readerOf(this.#core.reporter, escapeName(name));
   }
 
   /**
@@ -164,10 +167,15 @@ export class Ladder {
   }
 }
 
-function nested<I, R>(kind: ReadKind<I, R>, read: Read<I>, outer: NestedReads): Promise<R> {
+function nested<I, R>(
+  kind: ReadKind<I, R>,
+  read: Read<I>,
+  outer: NestedReads,
+  marks: KeyMarks | undefined,
+): Promise<R> {
   const name = checkedNameOf(read.name, read.key);
   const fromServer = (): Promise<R> => kind.fromServer(name, read, undefined, outer);
-  return kind.reader === 'get' ? outer.afterBarriers(fromServer) : fromServer();
+  return kind.reader === 'get' ? outer.beforeRead({ marks, names: [name] }, fromServer) : fromServer();
 }
 
 /** Returns true if the options of a call rule out a value from this process. */

@@ -13,6 +13,7 @@ import type { LoadPermit, NestedRead } from '../limit/load-permit.js';
 import type { LoadPriority } from '../limit/load-priority.js';
 import type { Reporter } from '../observe/reporter.js';
 import { type Caller, type LoadRequest, whenSettled } from './load-request.js';
+import type { ReadKeys } from './nested-reads.js';
 import type { Load, SingleFlight } from './single-flight.pure.js';
 
 /** How long several loaders may wait for each other in a cycle before a read is rejected with LOAD_CYCLE. */
@@ -173,11 +174,12 @@ export class NestedWait {
  */
 export function watchIfNested<T>(
   { within, wait, outer, signal }: LoadRequest,
+  keysOf: () => ReadKeys,
   read: () => Promise<T>,
 ): Promise<T> {
   if (within === undefined || wait === undefined) return read();
   const readPaused = (): Promise<T> => within.waitFor(read);
-  return wait.watch(outer === undefined ? readPaused() : outer.afterBarriers(readPaused, signal));
+  return wait.watch(outer === undefined ? readPaused() : outer.beforeRead(keysOf(), readPaused, signal));
 }
 
 /**

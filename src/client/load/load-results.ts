@@ -127,7 +127,7 @@ function holdBackMisfits(load: Load<Caller>, ending: LoadEnding, stored: Stored 
   let hasMisfits = false;
   for (const caller of callers) {
     const { schema } = caller.request.options;
-    const isMisfit = schema !== checked && !caller.request.owner.run(() => fits(schema, stored?.value));
+    const isMisfit = schema !== checked && !caller.request.owner.run(() => fits(schema, stored));
     if (isMisfit || ending === 'accepted') caller.isFirst = !isMisfit;
     hasMisfits ||= isMisfit;
   }

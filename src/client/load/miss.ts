@@ -128,7 +128,9 @@ export class Miss {
     const { dispatcher, forced } = this.#cache;
     const load = this.#load;
     if (dispatcher.isBypassed(load.key)) return this.#steps.bypass(load, 'unanswered');
-    return this.#obtain(() => forced.markStaleAndAsk(load.key, () => this.#ask()));
+    return this.#obtain(() =>
+      forced.markStaleAndAsk(load.key, () => this.#ask(), load.request.outer !== undefined),
+    );
   }
 
   /** Starts with a hit that could not be decoded. */

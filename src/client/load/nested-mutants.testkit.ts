@@ -3,8 +3,8 @@
  * that still passes with the mutant does not protect the rule.
  */
 import { Barrier, Barriers } from '../../engines/drivers/barriers.js';
+import { KeyMarks } from '../../engines/drivers/key-marks.js';
 import { override } from '../mutant.testkit.js';
-import { deadlineIn } from './deadline-tags.pure.js';
 import { NestedReads } from './nested-reads.js';
 
 const { inherit } = NestedReads.prototype;
@@ -21,17 +21,26 @@ export const mutants = {
     'withInherited',
     (withInherited) =>
       function (this: NestedReads, key, own) {
-        return withInherited
-          .call(this, key, own)
-          .filter((tag) => deadlineIn(tag) === Number.POSITIVE_INFINITY);
+        const { isStale } = this;
+        const tags = withInherited.call(this, key, own);
+        this.isStale = isStale;
+        return tags;
       },
   ),
+  dropsTagsThatDoNotFit: override(NestedReads, 'widen', () => () => []),
+  tagsSpareGroups: override(KeyMarks, 'invalidateGroupOf', () => () => undefined),
+  marksNoKeys: override(NestedReads, 'markKeys', () => () => undefined),
+  extendsNoMarks: override(NestedReads, 'extendMarks', () => () => undefined),
+  ignoresMarks: override(KeyMarks, 'followUp', () => async () => {}),
+  ignoresLostMarks: override(KeyMarks, 'reset', () => async () => {}),
+  prefixesSpareDependents: override(KeyMarks, 'deleteDependents', () => async () => {}),
+  ignoresLostContext: override(NestedReads, 'passToRunning', () => () => {}),
   storesStaleParts: override(
     NestedReads,
     'inherit',
     () =>
-      function (this: NestedReads, prefix, given, lineage) {
-        inherit.call(this, prefix, given, lineage && { ...lineage, isStale: false });
+      function (this: NestedReads, prefix, given, lineage, name) {
+        inherit.call(this, prefix, given, lineage && { ...lineage, isStale: false }, name);
       },
   ),
 };

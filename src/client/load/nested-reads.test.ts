@@ -20,6 +20,14 @@ function testRule(mutant: keyof typeof mutants, title: string, scenario: () => P
   });
 }
 
+/** The keys of adapters have no marks, so only barriers protect the values that are built from them. */
+function withoutMarks(scenario: () => Promise<void>): () => Promise<void> {
+  return () => {
+    const restore = mutants.ignoresMarks();
+    return scenario().finally(restore);
+  };
+}
+
 /** A page whose loader reads the settings. Only the settings name the tag, and only in their loader. */
 function site(world: CacheWorld, cache: Cache) {
   const database = new Database(world, 5);
@@ -148,16 +156,15 @@ test('a value inherits from a key of a large getMany that another caller has sen
   assert.equal(await read(world, cache.has('page')), false);
 });
 
-test('a value inherits neither the ttl nor the delete of a key', async () => {
+test('a value does not inherit the ttl of a key', async () => {
   const world = new CacheWorld();
-  const [cache, other] = [world.cache({ ttl: '1h' }), world.cache({ prefix: 'other:' })];
-  const load = async () => [
-    await cache.getOrLoad('inner', () => 1, { ttl: '1s' }),
-    await other.getOrLoad('inner', () => 2),
-  ];
-  await read(world, cache.getOrLoad('page', load), 5_000);
-  await read(world, cache.delete('inner'));
-  assert.deepEqual(await read(world, cache.get('page')), [1, 2]);
+  const cache = world.cache({ ttl: '1h' });
+  await read(
+    world,
+    cache.getOrLoad('page', () => cache.getOrLoad('inner', () => 1, { ttl: '1s' })),
+    5_000,
+  );
+  assert.deepEqual(await read(world, cache.getMany(['inner', 'page'])), [undefined, 1]);
 });
 
 test('an in-memory cache and a cache with a server understand the deadlines of each other', async (t) => {
@@ -180,65 +187,60 @@ test('an in-memory cache and a cache with a server understand the deadlines of e
   }
 });
 
-/** Reads 'page' inside 'site', and returns which of them are still cached after half a second, and after a whole one. */
-async function lifetimesOf(
+/** Reads 'page' inside 'site', and returns which of them are cached. */
+async function storedOf(
   world: CacheWorld,
   cache: Cache,
   load: () => unknown,
   tags: string[] = [],
 ): Promise<unknown> {
-  const grace = { staleWhileRevalidate: '1h', staleIfError: '1h' } as const;
-  const page = () => cache.getOrLoad('page', load, { ...grace, tags });
-  await read(world, cache.getOrLoad('site', page, grace), 500);
-  const left = () => Promise.all(['page', 'site'].map((key) => cache.has(key)));
-  return [await read(world, left(), 600), await read(world, left(), 0)];
+  await read(
+    world,
+    cache.getOrLoad('site', () => cache.getOrLoad('page', load, { tags })),
+    2_000,
+  );
+  return read(world, Promise.all(['page', 'site'].map((key) => cache.has(key))));
 }
-const BRIEF = [
-  [true, true],
-  [false, false],
-];
-const LASTING = [
-  [true, true],
-  [true, true],
-];
+const NEITHER = [false, false];
+const BOTH = [true, true];
 
 const manyTags = (count: number) => Array.from({ length: count }, (_, at) => `t${at}`);
 
-test('a value that cannot inherit all tags keeps its own, and there is a warning', async () => {
+test('a value that cannot inherit all tags causes a warning', async () => {
   const world = new CacheWorld();
   const [cache, other] = [world.cache(), world.cache({ prefix: 'other:' })];
-  const pageOf = (key: string, from: Cache, count: number) => {
-    const load = () =>
-      Promise.all(manyTags(count).map((tag) => from.getOrLoad(tag, () => 1, { tags: [tag] })));
-    return read(world, cache.getOrLoad(key, load, { tags: ['own'] }), 10);
-  };
-  const [tooMany] = await warningsOf('TOO_MANY_INHERITED_TAGS', () => pageOf('large', cache, 500));
-  assert.match(tooMany, /'large' would have 501 tags .* at most 500. It is therefore cached for a second/);
-  const [foreign] = await warningsOf('TAGS_NOT_INHERITED', () => pageOf('mixed', other, 1));
-  assert.match(foreign, /'mixed' has read a value with the tag 't0' from a cache with another prefix/);
-  await read(world, cache.deleteByTag('own'), 10);
-  assert.deepEqual(await read(world, cache.getMany(['large', 'mixed'])), [undefined, undefined]);
+  const pageOf = (key: string, from: Cache, tags: string[], own: string[] = []) =>
+    read(
+      world,
+      cache.getOrLoad(key, () => from.getOrLoad(`in ${key}`, () => 1, { tags }), { tags: own }),
+    );
+  const [tooMany] = await warningsOf('TOO_MANY_INHERITED_TAGS', () =>
+    pageOf('large', cache, ['in'], manyTags(500)),
+  );
+  assert.match(tooMany, /'large' would have \d+ tags .* at most 500. It is therefore not cached/);
+  const [tag] = await warningsOf('TAGS_NOT_INHERITED', () => pageOf('mixed', other, ['t0']));
+  assert.match(tag, /'mixed' has read a value with the tag 't0' from a cache with another prefix/);
+  const [key] = await warningsOf('TAGS_NOT_INHERITED', () => pageOf('plain', other, []));
+  assert.match(key, /'plain' has read 'other:in plain' from a cache with another prefix/);
 });
 
 testRule(
   'ignoresLostTags',
-  'a value that cannot inherit all tags is cached for a second, like those built from it',
+  'a value that lacks a dependency is not stored, and neither are those built from it',
   async () => {
-    const parts = (cache: Cache, count: number) =>
-      Promise.all(manyTags(count).map((tag) => cache.getOrLoad(tag, () => 1, { tags: [tag] })));
     const cases: [string, unknown, (cache: Cache, other: Cache) => unknown][] = [
-      ['500 tags', LASTING, (cache) => parts(cache, 499)],
-      ['501 tags', BRIEF, (cache) => parts(cache, 500)],
-      ['a tag of another prefix', BRIEF, (_, other) => parts(other, 1)],
-      ['such a tag that it has too', LASTING, (_, other) => other.getOrLoad('k', () => 1, { tags: ['own'] })],
+      ['a key of another prefix', NEITHER, (_, other) => other.getOrLoad('k', () => 1)],
+      ['its own key with another prefix', BOTH, (_, other) => other.getOrLoad('page', () => 1)],
+      ['a tag of another prefix', NEITHER, (_, other) => other.getOrLoad('page', () => 1, { tags: ['t'] })],
+      ['such a tag that it has too', BOTH, (_, other) => other.getOrLoad('page', () => 1, { tags: ['own'] })],
       [
         'an inner value with too many tags',
-        BRIEF,
+        NEITHER,
         (cache) => cache.getOrLoad('list', (context) => (context.tags = manyTags(501))),
       ],
       [
         'a cached error without tags',
-        LASTING,
+        BOTH,
         (cache) => cache.getOrLoad('failed', () => 1).catch(() => 'fallback'),
       ],
     ];
@@ -253,7 +255,7 @@ testRule(
           0,
         ),
       );
-      assert.deepEqual(await lifetimesOf(world, cache, () => load(cache, other), ['own']), expected, name);
+      assert.deepEqual(await storedOf(world, cache, () => load(cache, other), ['own']), expected, name);
     }
   },
 );
@@ -262,12 +264,12 @@ test('a value inherits the tags of one that its loader peeks at', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
   await read(world, cache.set('inner', 1, { tags: ['t'] }));
-  assert.deepEqual(await lifetimesOf(world, cache, () => cache.peek('inner')), LASTING);
+  assert.deepEqual(await storedOf(world, cache, () => cache.peek('inner')), BOTH);
   await read(world, cache.deleteByTag('t'));
   assert.equal(await read(world, cache.has('site')), false);
 });
 
-test('a batch that reads the previous values of its own keys causes a warning, and is cached for a second', async () => {
+test('a batch that reads the previous values of its own keys causes a warning, and is not stored', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ ttl: '10s', jitter: 0 });
   const single = () =>
@@ -291,11 +293,10 @@ test('a batch that reads the previous values of its own keys causes a warning, a
   // The values are about to expire, so they are refreshed early, and the loader hits them.
   const [warning] = await warningsOf('TAGS_NOT_INHERITED', () => read(world, readBatch(), 2_000));
   assert.match(warning, /has read 'a', which it is loading itself/);
-  assert.deepEqual(await read(world, cache.getMany(['a', 'b'])), [2, 2]);
   assert.deepEqual(await read(world, cache.getMany(['a', 'b'])), [undefined, undefined]);
 });
 
-test('a batch is also cached for a second if it reads its own keys with getOrLoadMany', async () => {
+test('a batch is not stored either if it reads its own keys with getOrLoadMany', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ ttl: '10s', jitter: 0 });
   const loadAll = (value: number) => (keys: readonly string[]) =>
@@ -307,7 +308,6 @@ test('a batch is also cached for a second if it reads its own keys with getOrLoa
     return loadAll(Number(previous) + 1)(keys);
   });
   await read(world, refresh, 2_000);
-  assert.deepEqual(await read(world, cache.getMany(['a', 'b'])), [2, 2]);
   assert.deepEqual(await read(world, cache.getMany(['a', 'b'])), [undefined, undefined]);
 });
 
@@ -425,18 +425,22 @@ test('a stale part leaves the previous value in place, and a loader may read its
 });
 
 for (const mutant of ['raisesNoBarrier', 'ignoresBarriers'] as const) {
-  testRule(mutant, `a loader waits for an invalidation that has reached its key (${mutant})`, async () => {
-    const world = new CacheWorld();
-    const { database, renders, page } = site(world, world.cache());
-    await read(world, page());
-    database.value = 2;
-    const { finish } = deleteSlowly(world);
-    await world.pass(1);
-    void page();
-    await world.pass(10);
-    await finish();
-    assert.deepEqual([await read(world, page()), renders.count], [{ settings: 2 }, 2]);
-  });
+  testRule(
+    mutant,
+    `a loader waits for an invalidation that has reached its key (${mutant})`,
+    withoutMarks(async () => {
+      const world = new CacheWorld();
+      const { database, renders, page } = site(world, world.cache());
+      await read(world, page());
+      database.value = 2;
+      const { finish } = deleteSlowly(world);
+      await world.pass(1);
+      void page();
+      await world.pass(10);
+      await finish();
+      assert.deepEqual([await read(world, page()), renders.count], [{ settings: 2 }, 2]);
+    }),
+  );
 }
 
 test('during a long invalidation, a value is built without waiting, and is not stored', async () => {
@@ -520,18 +524,22 @@ test('a burst of invalidations raises few barriers, which still cover all of its
   assert.equal(barriers.oldestAgeMs(0, '', world.time.now()), undefined);
 });
 
-testRule('ignoresLostBarrier', 'an invalidation runs again if its barrier was lost', async () => {
-  const world = new CacheWorld();
-  const { database, page } = site(world, world.cache());
-  await read(world, page());
-  database.value = 2;
-  const { finish } = deleteSlowly(world);
-  await world.pass(100);
-  world.memory.leases.barriers.clear();
-  assert.deepEqual(await read(world, page(), 10), { settings: 1 });
-  await finish();
-  assert.deepEqual(await read(world, page()), { settings: 2 });
-});
+testRule(
+  'ignoresLostBarrier',
+  'an invalidation runs again if its barrier was lost',
+  withoutMarks(async () => {
+    const world = new CacheWorld();
+    const { database, page } = site(world, world.cache());
+    await read(world, page());
+    database.value = 2;
+    const { finish } = deleteSlowly(world);
+    await world.pass(100);
+    world.memory.leases.barriers.clear();
+    assert.deepEqual(await read(world, page(), 10), { settings: 1 });
+    await finish();
+    assert.deepEqual(await read(world, page()), { settings: 2 });
+  }),
+);
 
 test('a delete that runs again spares what its cache has stored since, and does not run again without loaders', async () => {
   for (const hasLoaders of [true, false]) {
@@ -573,35 +581,4 @@ test('a delete that runs again does not spare a key because of an earlier increm
   );
   await finish();
   assert.equal(await read(world, other.get('page')), undefined);
-});
-
-test('a read that loses the context of its loader in a shared queue causes a warning, unless its task is bound', async () => {
-  const warningsWith = (bind: <T extends () => Promise<unknown>>(task: T) => T, tags: string[]) => {
-    const world = new CacheWorld();
-    const cache = world.cache();
-    const waiting: (() => void)[] = [];
-    let isBusy = false;
-    const enqueue = (task: () => Promise<unknown>) =>
-      new Promise((resolve) => {
-        const start = () => {
-          isBusy = true;
-          void task().then((result) => {
-            isBusy = false;
-            resolve(result);
-            waiting.shift()?.();
-          });
-        };
-        if (isBusy) waiting.push(start);
-        else start();
-      });
-    const post = (id: number) =>
-      cache.getOrLoad(`post:${id}`, () => {
-        void cache.getOrLoad(`prefetched:${id}`, () => world.after(25, () => id), { tags: ['prefetched'] });
-        return enqueue(bind(() => cache.getOrLoad(`user:${id}`, () => world.after(10, () => id), { tags })));
-      });
-    return warningsOf('LOST_CONTEXT', () => read(world, Promise.all([1, 2, 3].map(post))));
-  };
-  assert.deepEqual(await warningsWith((task) => AsyncResource.bind(task), ['users']), []);
-  assert.deepEqual(await warningsWith((task) => task, []), []);
-  assert.match((await warningsWith((task) => task, ['users'])).join(), /'user:2' .*AsyncResource\.bind/);
 });

@@ -4,10 +4,12 @@
  *
  * 1. It waits for the invalidations that have already reached the loader's own keys (drivers/barriers.ts).
  * 2. It goes to the primary, because near caches and replicas drop a value later than the primary does.
- * 3. The loader's value inherits its tags, and its deadline if it has one (deadline-tags.pure.ts). If it cannot inherit all
- *    of them, for whatever reason, it gets a deadline of one second instead.
+ * 3. The loader's value depends on its key (key-dependencies.ts), and inherits its tags and its deadline (deadline-tags.pure.ts).
+ *    Keys and tags that do not fit are replaced with their groups. If the value still lacks one of them, it is not stored.
  * 4. It waits for a fresh value instead of using `staleWhileRevalidate`. If it returns a stale value nevertheless, the
  *    loader's value is not stored.
+ * 5. If it ends in the async context of a loader that has finished, a shared queue has probably run it for another loader. It is unknown
+ *    for which one, so all loaders that are running inherit from it.
  *
  * An invalidation that covers both values has then either finished before the read, or has yet to reach the loader's key, where
  * it makes the server refuse or delete the value. See docs/internals/decisions/0056-values-built-from-other-values.md.
@@ -18,6 +20,9 @@ import {
   type Answer,
   BARRIER_MS,
   ClientError,
+  groupOfTag,
+  isKeyTag,
+  type KeyMarks,
   pause,
   tagIn,
   tagName,
@@ -25,11 +30,14 @@ import {
   wallMsOf,
   warnOnce,
 } from '../../engines/index.js';
-import { currentPermit, type LoadPermit, runningLoaders } from '../limit/load-permit.js';
+import { retainedMs } from '../freshness/stale-values.pure.js';
+import { currentPermit, type LoadPermit, runningPermits } from '../limit/load-permit.js';
 import type { Reporter } from '../observe/reporter.js';
+import type { ResolvedLoadOptions } from '../options/call-options.js';
 import type { TagRoom } from '../values/tag-room.js';
 import { untilAborted } from './abort-callers.js';
 import { deadlineAfter, deadlineIn, deadlineTag } from './deadline-tags.pure.js';
+import { KeyDependencies } from './key-dependencies.js';
 import type { Lineage } from './lineage.pure.js';
 import type { LoadOwner } from './load-owner.js';
 import type { LoadServices } from './load-services.js';
@@ -47,6 +55,18 @@ export interface LoadedKey {
   keepPrivate(privacy: Privacy): void;
 }
 
+interface OuterRequest {
+  readonly owner: LoadOwner;
+  readonly options: ResolvedLoadOptions;
+}
+
+/** The keys of one read. */
+export interface ReadKeys {
+  /** Those of the cache that is read. It is undefined for the keys of an adapter, which have no dependents. */
+  readonly marks: KeyMarks | undefined;
+  readonly names: readonly string[];
+}
+
 interface LeasedKey {
   readonly name: string;
   /** The node that has granted the load lease. */
@@ -59,20 +79,23 @@ const MAX_BARRIER_AGE_MS = BARRIER_MS + 100;
 const MAX_PAUSE_MS = 32;
 /** The server's clock may run this much slower than that of the client. */
 const MIN_CLOCK_RATE = 0.95;
-/** `nuthatch/postgres` can replace many inherited tags with a few wider ones, so more are collected than fit into a value. */
+/** Many inherited tags can be replaced with a few wider ones, so more are collected than fit into a value. */
 const MAX_COLLECTED_TAGS = 100_000;
-/** The lifetime of a value that lacks some of its tags. It is long enough to prevent a stampede. */
-const BRIEF_MS = 1_000;
+
+/** Returns the object of the running loader in whose async context the caller runs. */
+export function outerLoadOf(): NestedReads | undefined {
+  const nested = nestedReadsOf(currentPermit());
+  return nested?.state === 'running' ? nested : undefined;
+}
 
 /**
- * Returns the object of the running loader whose code reads this key. A loader may read its own keys as usual.
+ * Returns the object of the loader whose code reads this key, even if it has finished. A loader may read its own keys as usual.
  *
  * @param reporter Identifies the cache of the key.
  */
-export function outerLoadOf(reporter?: Reporter, name?: string): NestedReads | undefined {
+export function readerOf(reporter: Reporter, name: string | undefined): NestedReads | undefined {
   const nested = nestedReadsOf(currentPermit());
-  if (nested?.state !== 'running') return undefined;
-  if (reporter === undefined || name === undefined || !nested.loads(reporter, name)) return nested;
+  if (nested?.state !== 'running' || name === undefined || !nested.loads(reporter, name)) return nested;
   nested.recordOwnRead(name);
   return undefined;
 }
@@ -92,6 +115,7 @@ export class NestedReads {
   readonly owner: LoadOwner;
   readonly #cache: LoadServices;
   readonly #permit: LoadPermit;
+  readonly #options: ResolvedLoadOptions;
   /** The keys that the loader is loading. */
   readonly #keys: readonly LoadedKey[];
   /** The same keys by their names. A loader that only queries a tracked pool never needs this. */
@@ -100,13 +124,22 @@ export class NestedReads {
   #tags: Set<string> | undefined;
   /** The tags of values from caches with another prefix. Deleting them there does not reach the loader's value. */
   #foreignTags: Set<string> | undefined;
+  /** A key of such a cache. */
+  #foreignKey: string | undefined;
+  #dependencies: KeyDependencies | undefined;
   /** The names of the keys that the loader has read without getting a value. */
   #missed: Set<string> | undefined;
   #deadlineMs = Number.POSITIVE_INFINITY;
   /** This is 'passed' once the loader no longer has to wait. */
   #barriers: Promise<void> | 'passed' | undefined;
 
-  constructor(cache: LoadServices, owner: LoadOwner, permit: LoadPermit, keys: readonly LoadedKey[]) {
+  constructor(
+    cache: LoadServices,
+    { owner, options }: OuterRequest,
+    permit: LoadPermit,
+    keys: readonly LoadedKey[],
+  ) {
+    this.#options = options;
     this.#cache = cache;
     this.#permit = permit;
     this.#keys = keys;
@@ -153,6 +186,32 @@ export class NestedReads {
     this.#deadlineMs = Math.min(this.#deadlineMs, deadlineAfter(wallMsOf(this.#cache.time), maxAgeMs));
   }
 
+  /** Like `afterBarriers`, but it also waits until the keys are marked. */
+  beforeRead<T>(keys: ReadKeys, read: () => Promise<T>, signal?: AbortSignal): Promise<T> {
+    if (this.state !== 'running') return untilAborted(this.#prepareLostRead(keys), signal).then(read);
+    const marked = this.markKeys(keys, this.#ownDependencies);
+    return this.afterBarriers(
+      marked === undefined ? read : () => untilAborted(marked, signal).then(read),
+      signal,
+    );
+  }
+
+  /** This is public so that a mutant can override it. */
+  markKeys({ marks, names }: ReadKeys, dependencies: KeyDependencies): Promise<unknown> | undefined {
+    if (marks === undefined) return undefined;
+    const { prefix } = marks.tags;
+    if (prefix !== this.#cache.codec.prefix) return void names.map((name) => this.#dependOn(prefix, name));
+    const { ttlMs, hardTimeoutMs } = this.#options;
+    // A cache that is a second level for another one may have the same prefix.
+    const others = names.filter((name) => !this.#names.has(name));
+    return dependencies.mark(marks, others, retainedMs(ttlMs, this.#options), hardTimeoutMs);
+  }
+
+  /** Call this when the loader has returned. It returns a promise if its value may not be stored yet. */
+  extendMarks(lifeMs: number): Promise<unknown> | undefined {
+    return this.isStale ? undefined : this.#dependencies?.extend(lifeMs);
+  }
+
   /** Calls `read` once the loader has passed the barriers, or `signal` has aborted. In the second case, `read` must reject. */
   afterBarriers<T>(read: () => Promise<T>, signal?: AbortSignal): Promise<T> {
     this.#barriers ??= this.passBarriers().then(() => {
@@ -183,21 +242,57 @@ export class NestedReads {
    *
    * @param prefix The `prefix` option of the cache that was read.
    * @param given The tags that the read has passed as an option. They are all that is known if `lineage` lacks the tags.
+   * @param name The name of the key that was read.
    */
-  inherit(prefix: string, given: readonly string[], lineage: Lineage | undefined): void {
+  inherit(prefix: string, given: readonly string[], lineage: Lineage | undefined, name: string): void {
+    if (this.state !== 'running') return void this.passToRunning(prefix, given, lineage, name);
     const names = lineage?.tags ?? given.map((tag) => tagName(prefix, tag));
     this.isStale ||= lineage?.isStale === true;
     this.hasUnknownTags ||= lineage?.tags === undefined;
-    for (const name of names) {
-      const tag = tagIn(prefix, name);
+    for (const tag of names.map((one) => tagIn(prefix, one))) {
       if (tag === undefined) continue;
-      const deadlineMs = deadlineIn(tag);
-      this.#deadlineMs = Math.min(this.#deadlineMs, deadlineMs);
-      if (deadlineMs !== Number.POSITIVE_INFINITY) continue;
-      const tags = prefix === this.#cache.codec.prefix ? this.tags : (this.#foreignTags ??= new Set());
-      if (tags.size >= MAX_COLLECTED_TAGS) this.hasUnknownTags = true;
-      else tags.add(tag);
+      if (Number.isFinite(deadlineIn(tag))) this.#deadlineMs = Math.min(this.#deadlineMs, deadlineIn(tag));
+      else if (!isKeyTag(tag)) this.#inheritTag(prefix, tag);
+      else if (prefix === this.#cache.codec.prefix) this.#ownDependencies.inherit(tag);
+      else this.#foreignKey ??= name;
     }
+  }
+
+  /** Rule 5. This is public so that a mutant can override it. */
+  passToRunning(prefix: string, given: readonly string[], lineage: Lineage | undefined, name: string): void {
+    for (const other of runningReaders()) {
+      other.inherit(prefix, given, lineage, name);
+      other.#dependOn(prefix, name);
+      other.hasUnknownTags ||= this.#dependencies?.areMarked === false;
+    }
+  }
+
+  #inheritTag(prefix: string, tag: string): void {
+    const tags = prefix === this.#cache.codec.prefix ? this.tags : (this.#foreignTags ??= new Set());
+    if (tags.size >= MAX_COLLECTED_TAGS) this.hasUnknownTags = true;
+    else tags.add(tag);
+  }
+
+  /** Adds a key that somebody else has marked. An application that has the same key in two caches also deletes it in both. */
+  #dependOn(prefix: string, name: string): void {
+    const { codec, dispatcher } = this.#cache;
+    if (this.#names.has(codec.prefix + name.slice(prefix.length))) return;
+    if (prefix === codec.prefix) this.#ownDependencies.inherit(dispatcher.marks.tags.tagOf(name));
+    else this.#foreignKey ??= name;
+  }
+
+  /** Rule 5. The marks are not collected here, because a timer can keep the context of a finished loader forever. */
+  async #prepareLostRead({ marks, names }: ReadKeys): Promise<void> {
+    const dependencies = new KeyDependencies(this.#cache);
+    const others = runningReaders();
+    const passed = others.map((other) => other.#cache === this.#cache && other.afterBarriers(async () => {}));
+    await Promise.all([marks && dependencies.mark(marks, names, 0), ...passed]);
+    for (const other of others) other.hasUnknownTags ||= !dependencies.areMarked;
+  }
+
+  get #ownDependencies(): KeyDependencies {
+    this.#dependencies ??= new KeyDependencies(this.#cache);
+    return this.#dependencies;
   }
 
   /**
@@ -205,15 +300,18 @@ export class NestedReads {
    * Its value must then have the same tags as after a hit, so it inherits those of the read and of the write.
    */
   recordMiss(prefix: string, name: string, tags: readonly string[]): void {
-    this.#missed ??= new Set();
-    this.#missed.add(name);
-    this.recordWrite(prefix, name, tags);
+    if (this.state === 'running') (this.#missed ??= new Set()).add(name);
+    this.inherit(prefix, [], lineageOf(prefix, tags), name);
   }
 
-  /** Records an attempt to store a value. It counts even if it fails, because the loader uses the value anyway. */
-  recordWrite(prefix: string, name: string, tags: readonly string[]): void {
-    if (this.#missed?.has(name))
-      this.inherit(prefix, [], { tags: tags.map((tag) => tagName(prefix, tag)), isStale: false });
+  /**
+   * Records an attempt to store a value, and returns true if the loader has missed that key. It counts even if it fails, because
+   * the loader uses the value anyway.
+   */
+  recordWrite(prefix: string, name: string, tags: readonly string[]): boolean {
+    const wasMissed = this.#missed?.has(name) === true;
+    if (wasMissed) this.inherit(prefix, [], lineageOf(prefix, tags), name);
+    return wasMissed;
   }
 
   /** The inherited tags. An adapter removes those that it has dealt with. */
@@ -233,23 +331,36 @@ export class NestedReads {
 
   /** Returns all tags of the loader's value, given those that the application has set. Call this when the loader has ended. */
   withInherited(key: string, own: readonly string[]): readonly string[] {
-    const all = this.#tags === undefined ? own : [...new Set([...own, ...this.#tags])];
-    const fits = this.hasRoomFor(all);
+    const inherited = [...(this.#tags ?? [])];
     // An application that sets the same tag in both caches also deletes it in both.
-    const foreign = this.#foreignTags && [...this.#foreignTags].find((tag) => !all.includes(tag));
-    if (fits && foreign === undefined && !this.hasUnknownTags) return this.#withDeadline(all);
-    if (!fits && all.length > own.length) warnOfTooManyTags(key, all, own, this.tagRoom.exceededLimit(all));
+    const foreign =
+      this.#foreignTags && [...this.#foreignTags].find((tag) => !own.includes(tag) && !this.#tags?.has(tag));
+    const exact = this.#withKeys(inherited.length === 0 ? own : [...new Set([...own, ...inherited])]);
+    const all = this.hasRoomFor(exact)
+      ? exact
+      : this.#withKeys([...new Set([...own, ...this.widen(inherited)])]);
+    if (!this.hasRoomFor(all)) warnOfTooManyTags(key, all, own, this.tagRoom.exceededLimit(all));
     else if (foreign !== undefined) warnOfForeignTag(key, foreign);
-    this.limitAge(BRIEF_MS);
-    return this.#withDeadline(this.hasRoomFor(all) ? all : own);
+    else if (this.#foreignKey !== undefined) warnOfForeignKey(key, this.#foreignKey);
+    else if (!this.hasUnknownTags && this.#dependencies?.areMarked !== false)
+      return this.hasDeadline ? [...all, deadlineTag(this.#deadlineMs)] : all;
+    this.isStale = true;
+    return own;
   }
 
-  /** A value that has no room for its deadline is not stored, because other loaders could not inherit the deadline. */
-  #withDeadline(tags: readonly string[]): readonly string[] {
-    if (!this.hasDeadline) return tags;
-    if (this.hasRoomFor(tags)) return [...tags, deadlineTag(this.#deadlineMs)];
-    this.isStale = true;
-    return tags;
+  /** Replaces tags with their groups. This is public so that a mutant can override it. */
+  widen(tags: readonly string[]): readonly string[] {
+    return tags.map((tag) => groupOfTag(tag) ?? tag);
+  }
+
+  #withKeys(others: readonly string[]): readonly string[] {
+    if (this.#dependencies === undefined) return others;
+    const withOthers = (tags: readonly string[]): string[] => [...new Set([...others, ...tags])];
+    const fits = (tags: readonly string[]): boolean =>
+      tags.every((tag) => this.tagRoom.fitsName(tag)) && this.hasRoomFor(withOthers(tags));
+    const { tags, leftMs } = this.#dependencies.tags(fits);
+    if (leftMs !== undefined && Number.isFinite(leftMs)) this.limitAge(Math.max(1, leftMs));
+    return withOthers(tags);
   }
 
   /** Waits until the barriers that were up at the first request are gone. Later ones belong to later invalidations. */
@@ -272,30 +383,14 @@ export class NestedReads {
   }
 }
 
-/**
- * Passes the result of a read to the loader in whose async context the read was made. If that loader has already returned,
- * it cannot have waited for the read. Another loader may have, and does not inherit the tags.
- *
- * @param isAwaited False if nothing waits for the read, which therefore only fills the cache.
- */
-export function passOn(
-  outer: NestedReads,
-  read: {
-    readonly prefix: string;
-    readonly key: string;
-    readonly tags: readonly string[];
-    readonly isAwaited: boolean;
-  },
-  lineage: Lineage | undefined,
-): void {
-  if (outer.state === 'running') outer.inherit(read.prefix, read.tags, lineage);
-  else if (
-    outer.state === 'returned' &&
-    read.isAwaited &&
-    (lineage?.tags ?? read.tags).length > 0 &&
-    runningLoaders.count > 0
-  )
-    warnOfLostContext(read.key);
+function runningReaders(): NestedReads[] {
+  return [...runningPermits].flatMap((permit) =>
+    permit.loaderState === 'running' && permit.loads?.[0].mayRead ? (permit.nested as NestedReads) : [],
+  );
+}
+
+function lineageOf(prefix: string, tags: readonly string[]): Lineage {
+  return { tags: tags.map((tag) => tagName(prefix, tag)), isStale: false };
 }
 
 function warnOfTooManyTags(
@@ -309,10 +404,10 @@ function warnOfTooManyTags(
   const remedy =
     all.some(isFollowed) && !own.some(isFollowed)
       ? 'Load it through followPostgres too, so that it depends on whole tables instead.'
-      : 'Cache only the IDs in it and read the values with getOrLoadMany, or let its loader query the database itself.';
+      : 'Give it fewer tags of its own.';
   warnOnce({
     code: 'TOO_MANY_INHERITED_TAGS',
-    message: `The value of '${key}' would have ${all.length} tags with those of the cached values that its loader reads, but ${limit}. It is therefore cached for a second at most. ${remedy}`,
+    message: `The value of '${key}' would have ${all.length} tags with those of the cached values that its loader reads, but ${limit}. It is therefore not cached. ${remedy}`,
   });
 }
 
@@ -320,7 +415,15 @@ function warnOfForeignTag(key: string, tag: string): void {
   warnOnce({
     code: 'TAGS_NOT_INHERITED',
     kind: 'prefix',
-    message: `The loader of '${key}' has read a value with the tag '${tagText(tag)}' from a cache with another prefix. Deleting that tag would not reach '${key}', so it is cached for a second at most. Use parts of one cache, or set the same tag on both values and delete it in both caches.`,
+    message: `The loader of '${key}' has read a value with the tag '${tagText(tag)}' from a cache with another prefix. Deleting that tag would not reach '${key}', so it is not cached. Use parts of one cache, or set the same tag on both values and delete it in both caches.`,
+  });
+}
+
+function warnOfForeignKey(key: string, name: string): void {
+  warnOnce({
+    code: 'TAGS_NOT_INHERITED',
+    kind: 'key',
+    message: `The loader of '${key}' has read '${name}' from a cache with another prefix. Deleting that key would not reach '${key}', so it is not cached. Use parts of one cache, or read the key before you call getOrLoad.`,
   });
 }
 
@@ -328,15 +431,7 @@ function warnOfOwnKey(key: string): void {
   warnOnce({
     code: 'TAGS_NOT_INHERITED',
     kind: 'batch',
-    message: `The loader of getOrLoadMany has read '${key}', which it is loading itself. Its other keys cannot inherit the tags of that value, so they are cached for a second at most. Build them from the rows instead. For the previous value of a key, use ctx.for(key).stale.`,
-  });
-}
-
-/** Reports a read that has run in the async context of a loader which has already returned. */
-export function warnOfLostContext(key: string): void {
-  warnOnce({
-    code: 'LOST_CONTEXT',
-    message: `The read of '${key}' ran in the async context of a loader that has already finished. This happens if loaders pass their reads through a shared queue or pool, such as p-queue. The value that is built from the result then inherits neither its tags nor its dependencies, and can stay stale. Bind each task to the context of its loader, as in queue.add(AsyncResource.bind(task)) with AsyncResource from node:async_hooks. If no loader waits for this read, as with a prefetch, ignore this warning.`,
+    message: `The loader of getOrLoadMany has read '${key}', which it is loading itself. Its other keys cannot inherit the tags of that value, so they are not cached. Build them from the rows instead. For the previous value of a key, use ctx.for(key).stale.`,
   });
 }
 

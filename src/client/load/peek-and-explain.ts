@@ -1,6 +1,14 @@
 /** Implements `peek` and `explain`. These methods show what the server has stored, and never run a loader. */
 
-import { type Answer, type KeyPlace, RESERVED, tagIn, tagText, tagTextIn } from '../../engines/index.js';
+import {
+  type Answer,
+  isKeyTag,
+  type KeyPlace,
+  RESERVED,
+  tagIn,
+  tagText,
+  tagTextIn,
+} from '../../engines/index.js';
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
 import { highestAgeMs } from '../freshness/early-refresh.pure.js';
 import type { NearValues } from '../near/near-values.js';
@@ -11,7 +19,7 @@ import { readAnswer, type ValueCodec } from '../values/stored-value.js';
 import { noteUnreadable, unreadableError } from '../values/unreadable-reports.js';
 import { deadlineIn } from './deadline-tags.pure.js';
 import { lineageOfHit, STALE } from './lineage.pure.js';
-import { outerLoadOf } from './nested-reads.js';
+import { readerOf } from './nested-reads.js';
 
 /**
  * The result of `cache.peek()`. It describes an entry as it is stored on the server.
@@ -108,13 +116,14 @@ export class Inspector {
     { staysInRegion: isRecord, schema, tags }: ResolvedLoadOptions,
   ): Promise<Peeked | undefined> {
     const { codec, dispatcher, reporter } = this.#options;
-    const outer = isRecord ? undefined : outerLoadOf(reporter, name);
-    const answer = await (outer?.afterBarriers(() => dispatcher.ask(name, 'nested look')) ??
-      dispatcher.ask(name, 'look'));
+    const outer = isRecord ? undefined : readerOf(reporter, name);
+    const answer = await (outer?.beforeRead({ marks: dispatcher.marks, names: [name] }, () =>
+      dispatcher.ask(name, 'nested look'),
+    ) ?? dispatcher.ask(name, 'look'));
     if (!answer.isThere) return undefined;
     const peeked = peekedOf(codec, answer, schema);
     if (peeked === undefined) noteUnreadable(codec, name, answer, schema);
-    else outer?.inherit(codec.prefix, tags, answer.status === 'hit' ? lineageOfHit(answer) : STALE);
+    else outer?.inherit(codec.prefix, tags, answer.status === 'hit' ? lineageOfHit(answer) : STALE, name);
     return peeked;
   }
 
@@ -154,7 +163,7 @@ function shownTags(prefix: string, names: readonly string[]): string[] {
     // A cache with another prefix has stored the value, so `deleteByTag` of this one would not reach it.
     if (tag === undefined)
       return `${tagTextIn(name)} (with the prefix '${name.slice(0, name.indexOf(RESERVED))}')`;
-    if (Number.isFinite(deadlineIn(tag))) return [];
+    if (Number.isFinite(deadlineIn(tag)) || isKeyTag(tag)) return [];
     return tagText(tag) === tag ? tag : `(internal) ${tagText(tag)}`;
   });
   return shown.sort();

@@ -17,7 +17,7 @@
  */
 import { ownText } from '../../base/index.js';
 import type { CacheCore } from '../cache-core.js';
-import { type Key, keyAsString, nameOf, uncheckedNameOf } from '../keys/key-names.js';
+import { type Key, keyAsString, nameOf, uncheckedNameOf, validNames } from '../keys/key-names.js';
 import { currentPermit, runningLoaders } from '../limit/load-permit.js';
 import type { NearValues } from '../near/near-values.js';
 import { bothListeners, inCallerContext, type OutcomeListener } from '../observe/outcomes.js';
@@ -39,7 +39,7 @@ import type { Loaded } from './load-context.js';
 import { NestedWait, watchIfNested } from './load-cycles.js';
 import { LoadOwner } from './load-owner.js';
 import type { Loader, LoadRequest } from './load-request.js';
-import { outerLoadOf } from './nested-reads.js';
+import { readerOf } from './nested-reads.js';
 import { type TicketOptions, type TicketRequest, ticketRequest, type ValueOrTicket } from './tickets.js';
 
 /** The listener for the outcomes of a call, or undefined if nobody is interested in them. */
@@ -106,7 +106,7 @@ export class Reader {
     const partName = isObserved ? defaults.partName : undefined;
     this.#core = core;
     this.#near = core.near;
-    this.#ladder = new Ladder(core, defaults);
+    this.#ladder = new Ladder(core, defaults, adaptation !== undefined);
     this.#isPlain = partName === undefined && schema === undefined;
     this.#tracing = isObserved ? core.tracing : NO_TRACING;
     // V8 would otherwise walk through the pieces of the prefix again for every key.
@@ -154,7 +154,7 @@ export class Reader {
       return trust.isTrusted() ? this.getOrLoad(key, loader, options) : undefined;
     const text = keyAsString(key);
     const name = uncheckedNameOf(this.#prefix, text);
-    const hit = this.#near?.getAccepted(name, 'getOrLoad', this.#schema, trust.nearUntilMs);
+    const hit = this.#near?.get(name, 'getOrLoad', this.#schema, trust.nearUntilMs);
     if (hit === undefined && !trust.isTrusted()) return undefined;
     if (hit === undefined || this.#near?.isRefreshDue)
       return this.#ladder.finish(hit, this.#loads, name, text, this.#count, options, loader);
@@ -252,7 +252,11 @@ export class Reader {
   }
 
   #load(name: string, request: LoadRequest, deadlineMs?: number): Promise<unknown> {
-    return watchIfNested(request, () => this.#core.getOrLoad.read(name, request, deadlineMs));
+    return watchIfNested(
+      request,
+      () => ({ marks: this.#ladder.marks, names: [name] }),
+      () => this.#core.getOrLoad.read(name, request, deadlineMs),
+    );
   }
 
   #getOrLoadMany(
@@ -265,7 +269,8 @@ export class Reader {
       const keys = checkKeys(given);
       const batch = new LoadBatch(checkLoader(loader), given);
       const request = this.#request(batch, options, withOnOutcome(observer, options));
-      return watchIfNested(request, () =>
+      const keysOf = () => ({ marks: this.#ladder.marks, names: validNames(this.#prefix, keys) });
+      return watchIfNested(request, keysOf, () =>
         getOrLoadMany(this.#ladder, this.#core, this.#prefix, keys, request),
       );
     } catch (error) {
@@ -301,7 +306,7 @@ export class Reader {
       report,
       owner: new LoadOwner(within, options?.signal),
       within,
-      outer: within && outerLoadOf(this.#core.reporter, name),
+      outer: within && readerOf(this.#core.reporter, name),
       wait: within === undefined ? undefined : new NestedWait(),
     };
   }

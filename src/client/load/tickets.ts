@@ -141,7 +141,7 @@ export class Tickets {
       if (answer.status === 'hit' && stored !== undefined) {
         reporter.counts.hits++;
         if (outer === undefined) local.offerHit(name, stored, answer, sentMs, options);
-        else outer.inherit(codec.prefix, options.tags, lineageOfHit(answer));
+        else outer.inherit(codec.prefix, options.tags, lineageOfHit(answer), name);
         report?.(giveUpMs === undefined ? 'hit' : 'wait', key);
         return { value: stored.forReader('exclusive'), ticket: undefined };
       }
@@ -150,7 +150,7 @@ export class Tickets {
       const mustWait = answer.status === 'wait' || answer.status === 'stale' || hasNoRoom(answer);
       if ((mustWait || !isGranted) && stored !== undefined && local.mayServeStale(name, answer.ms, options)) {
         reporter.counts.staleHits++;
-        outer?.inherit(codec.prefix, options.tags, STALE);
+        outer?.inherit(codec.prefix, options.tags, STALE, name);
         report?.('stale', key);
         return { value: stale, ticket: undefined };
       }

@@ -46,7 +46,7 @@ class Stage {
     );
     try {
       const peer = await server.peer();
-      await peer.greet(2);
+      await peer.greet(3);
       await cache.ready();
       await peer.answerTags();
       assert.deepEqual(await peer.request(), ASKED);

@@ -26,6 +26,7 @@ import {
 import type { NearStats } from '../observe/component-stats.pure.js';
 import { stringBytes } from '../values/heap-bytes.pure.js';
 import { templateOf } from '../values/json-template.js';
+import { isAccepted } from '../values/part-versions.js';
 import type { ReadValue } from '../values/read-value.pure.js';
 import type { Schema } from '../values/schema.js';
 import { isPlainJson } from '../values/stored-value.js';
@@ -99,7 +100,7 @@ class KeptValue {
   }
 
   isAcceptedBy(schema: Schema | undefined): boolean {
-    return schema === undefined || schema === this.schema;
+    return isAccepted(schema, this.schema);
   }
 }
 

@@ -386,11 +386,12 @@ for (const keys of [[KEY], [KEY, 'unmoved']])
 test('a value that is built from a cached error is not stored if that comes from a node without its write lease', async () => {
   await withTwoShards(async (stage) => {
     const { p } = stage;
+    const withoutTags = (reply: string): string => reply.replace(/_\r\n$/, array());
     const errors: Record<string, string> = {
-      current: array('failed', 'No such row.'),
-      doubtful: array('failed', 'No such row.', 700),
+      current: withoutTags(array('failed', 'No such row.', null, null)),
+      doubtful: withoutTags(array('failed', 'No such row.', 700, null)),
     };
-    p.answer = (words) => errors[words[1]] ?? grantLoads(words);
+    p.answer = (words) => (words[0] === 'LEASE.GET' && errors[words[1]]) || grantLoads(words);
     await withCache(stage, { errorTtl: '1s' }, async (cache) => {
       for (const key of Object.keys(errors)) {
         const render = (): Promise<unknown> => cache.getOrLoad(key, () => 1).catch(({ code }) => code);

@@ -37,6 +37,10 @@ class TagServer implements TagCommands {
     return state;
   }
 
+  lifetime(tag: string): never {
+    assert.fail(tag);
+  }
+
   async open(
     tag: string,
     generation: string,
@@ -170,6 +174,7 @@ test('clients with and without their own key prefix can read the same tags', asy
         read: (name, deadlineMs, saw) => server.read(`p:${name}`, deadlineMs, saw),
         open: (name, generation) => server.open(`p:${name}`, generation),
         change: () => assert.fail(tag),
+        lifetime: () => assert.fail(tag),
       },
       ms,
     );

@@ -3,6 +3,7 @@
  * because a transformation would otherwise be applied again whenever the application stores a value that it has read.
  */
 import { isThenable } from '../../engines/index.js';
+import { checksValues, versionOf } from './part-versions.js';
 
 /**
  * A schema from any library that implements [Standard Schema](https://standardschema.dev), such as Zod, Valibot or
@@ -26,9 +27,16 @@ export function isSchema(given: unknown): given is Schema {
   return typeof (given as Partial<Schema> | null | undefined)?.['~standard']?.validate === 'function';
 }
 
-/** Returns true if there is no schema, or if it accepts the value. "Not found" satisfies every schema. */
-export function fits(schema: Schema | undefined, value: unknown): boolean {
-  return schema === undefined || mismatchOf(schema, value) === undefined;
+/** Returns true if the value is of the part's version, and its schema accepts it. "Not found" fits every part. */
+export function fits(
+  schema: Schema | undefined,
+  stored: { readonly value: unknown; readonly version?: string | undefined } | undefined,
+): boolean {
+  if (stored?.value === undefined) return true;
+  return (
+    stored.version === versionOf(schema) &&
+    (!checksValues(schema) || mismatchOf(schema, stored.value) === undefined)
+  );
 }
 
 /**

@@ -37,6 +37,7 @@ import { replacing } from './class-ids.js';
 import { cloneJson } from './json-cloner.pure.js';
 import { type JsonTemplate, markedTemplateOf, templateOf } from './json-template.js';
 import { hasMark } from './marks.js';
+import { checksValues, versionIn, versionOf, withoutVersion, withVersion } from './part-versions.js';
 import type { ReadValue } from './read-value.pure.js';
 import { fits, mismatchOf, type Schema } from './schema.js';
 import { structuredSerializer } from './structured-serializer.js';
@@ -92,6 +93,8 @@ export interface NewValue {
 
 /** A decoded value that several callers read. If one reader modifies its result, the others must not see the change. */
 export interface Stored extends ReadValue {
+  /** The version of the part that has stored the value. */
+  readonly version?: string | undefined;
   /**
    * Returns the value to give to a reader. The result is a clone, unless the value is frozen or `use` is 'exclusive'.
    */
@@ -158,6 +161,7 @@ function clonesOfJson(value: object): Clones {
 class Decoded implements Stored {
   readonly value: unknown;
   readonly data: string | Uint8Array;
+  readonly version: string | undefined;
   isFrozen = false;
   readonly #serializer: Serializer;
   #isTaken = false;
@@ -165,8 +169,9 @@ class Decoded implements Stored {
 
   /** Throws if the serializer cannot decode the data. */
   constructor(data: string | Uint8Array, serializer: Serializer) {
-    this.value = serializer.decode(ownData(data));
-    this.data = data;
+    this.version = versionIn(data);
+    this.data = withoutVersion(data, this.version);
+    this.value = serializer.decode(ownData(this.data));
     this.#serializer = serializer;
   }
 
@@ -213,7 +218,6 @@ export function builtInTemplateOf(
 /** Returns the serializer with which the engine decodes the values in its replies. It parses only plain JSON. */
 export function engineSerializerOf(serializer: Serializer): Serializer {
   if (!isBuiltIn(serializer)) return asStored(serializer);
-  if (serializer === jsonSerializer) return new CacheSerializer(serializer);
   const decode = (data: string | Uint8Array): unknown =>
     hasMark(data as string) ? new MarkedText(data as string) : jsonSerializer.decode(data);
   return new CacheSerializer({ ...serializer, decode });
@@ -221,7 +225,7 @@ export function engineSerializerOf(serializer: Serializer): Serializer {
 
 /** Returns true if `readAnswer` may run a serializer or a schema of the application, which need their caller's async context. */
 export function mayCallApplication(codec: ValueCodec, schema: Schema | undefined): boolean {
-  return codec.decodes || schema !== undefined;
+  return codec.decodes || checksValues(schema);
 }
 
 /**
@@ -234,7 +238,7 @@ export function readAnswer(
   schema: Schema | undefined,
 ): Stored | undefined {
   const stored = decodeAnswer(codec, answer);
-  return fits(schema, stored?.value) ? stored : undefined;
+  return fits(schema, stored) ? stored : undefined;
 }
 
 export function decodeAnswer(codec: ValueCodec, answer: Answer): Stored | undefined {
@@ -306,22 +310,23 @@ export function encodeLoaded(
   key: string,
   loaded: NewValue,
   freshMs: number,
-  grace: GracePeriods,
+  options: GracePeriods & { readonly schema: Schema | undefined },
 ): Encoded {
   const { serializer } = codec;
   const { value, isAbsent, loadMs, tags } = loaded;
-  codec.longestMs = Math.max(codec.longestMs, retainedMs(loaded.ttlMs, grace));
+  codec.longestMs = Math.max(codec.longestMs, retainedMs(loaded.ttlMs, options));
   const unknownIds = codec.unknownClasses.get(key);
+  const version = versionOf(options.schema);
   const { stored, data } =
     unknownIds === undefined
-      ? roundTrip(serializer, key, loaded)
-      : replacing(unknownIds, () => roundTrip(serializer, key, loaded));
+      ? roundTrip(serializer, key, loaded, version)
+      : replacing(unknownIds, () => roundTrip(serializer, key, loaded, version));
   if (unknownIds !== undefined) codec.unknownClasses.delete(key);
   // The load time must be at least 1 ms, because 0 marks values that were not stored by a cache.
   const leadMs = Math.max(1, Math.ceil(refreshLeadMs(loadMs, freshMs)));
   if (!isAbsent) codec.losses?.stored(key, value);
   const names = tagNames(codec.prefix, tags);
-  const ttlMs = Math.min(retainedMs(freshMs, grace), loaded.leftMs ?? Number.POSITIVE_INFINITY);
+  const ttlMs = Math.min(retainedMs(freshMs, options), loaded.leftMs ?? Number.POSITIVE_INFINITY);
   return {
     stored,
     payload: { data, ttlMs, freshMs, loadMs: leadMs, isAbsent, tags: names },
@@ -340,12 +345,13 @@ export function checkSchema(
   value: unknown,
   schema: Schema | undefined,
 ): void {
-  if (schema === undefined || value === undefined) return;
+  if (!checksValues(schema) || value === undefined) return;
   const cause = mismatchOf(schema, roundTrip(serializer, key, { value, isAbsent: false }).stored.value);
   if (cause === undefined) return;
-  const hint = fits(schema, value)
-    ? ` The ${serializer.name} serializer has changed the value. Describe the changed value in the schema, such as the result of toJSON, or use a serializer that preserves it.`
-    : '';
+  const hint =
+    mismatchOf(schema, value) === undefined
+      ? ` The ${serializer.name} serializer has changed the value. Describe the changed value in the schema, such as the result of toJSON, or use a serializer that preserves it.`
+      : '';
   const message = `The new value of '${key}' is not stored, because the schema rejects it. ${sentenceOf(cause)}${hint}`;
   throw new ClientError('VALUE', message, { cause });
 }
@@ -354,6 +360,7 @@ function roundTrip(
   serializer: Serializer,
   key: string,
   { value, isAbsent }: Pick<NewValue, 'value' | 'isAbsent'>,
+  version?: string,
 ): { readonly data: string | Uint8Array; readonly stored: Stored } {
   try {
     if (isThenable(value)) throw new TypeError('The value is a promise. Is an await missing?');
@@ -362,7 +369,7 @@ function roundTrip(
     if (typeof data !== 'string' && !isUint8Array(data))
       throw new TypeError('Its encode method must return a string or a Uint8Array.');
     // Clone the bytes, because the serializer or the application may reuse them before they have been sent.
-    data = ownData(data);
+    data = withVersion(ownData(data), isAbsent ? undefined : version);
     return {
       data,
       stored: isAbsent ? new Parsed(undefined) : new Decoded(asRead(serializer, data), serializer),

@@ -19,9 +19,11 @@ import {
   returnUncounted,
   type Timer,
   type TimeSource,
+  tagName,
   tagNames,
 } from '../../engines/index.js';
 import type { Dispatcher, WaitingIncrements } from '../dispatch/key-order-dispatcher.js';
+import type { Invalidator } from '../invalidate/invalidator.js';
 import { outerLoadOf } from '../load/nested-reads.js';
 import type { Reporter } from '../observe/reporter.js';
 import type { ResolvedIncrement } from '../options/call-options.js';
@@ -37,6 +39,7 @@ const MAX_CONVERSIONS = 8;
 
 interface CountersOptions {
   readonly dispatcher: Dispatcher;
+  readonly invalidator: Invalidator;
   readonly codec: ValueCodec;
   readonly reporter: Reporter;
   readonly time: TimeSource;
@@ -117,7 +120,9 @@ export class Counters implements WaitingIncrements {
     };
     const send = (): Promise<number> => {
       close();
-      return this.#send(name, batch, tags);
+      const count = (): Promise<number> => this.#send(name, batch, tags);
+      const retry = (dependents: readonly string[]) => this.#retryDelete(name, dependents);
+      return dispatcher.marks.write(name, 'delete', dispatcher.deadlineMs, count, retry);
     };
     batch.timer?.cancel();
     batch.timer = undefined;
@@ -134,6 +139,20 @@ export class Counters implements WaitingIncrements {
         reporter.rejection('increment', reporter.keyOf(name), error);
         for (const { reject } of batch.calls) reject(error);
       },
+    );
+  }
+
+  /** The increment has been counted, so it must neither fail nor be repeated. The tags of its dependents become pending instead. */
+  #retryDelete(name: string, tags: readonly string[]): Promise<unknown> {
+    const { codec, invalidator, reporter } = this.#options;
+    const request = {
+      key: reporter.keyOf(name),
+      kind: 'delete',
+      allowPending: true,
+      staysInRegion: true,
+    } as const;
+    return Promise.allSettled(
+      tags.map((tag) => invalidator.invalidate({ ...request, name: tagName(codec.prefix, tag) })),
     );
   }
 

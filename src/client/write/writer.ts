@@ -32,7 +32,7 @@ import { jitteredTtl } from '../freshness/jitter.pure.js';
 import { errorAfterWrite, type Invalidator } from '../invalidate/invalidator.js';
 import type { RegionSet } from '../invalidate/region-set.js';
 import { canNeverSucceed } from '../invalidate/send-invalidation.js';
-import { checkKey, escapeName, nameOf } from '../keys/key-names.js';
+import { checkKey, escapeName, validNames } from '../keys/key-names.js';
 import type { LoadLease, LoadLeases } from '../load/lease-holder.js';
 import { Context, isToBeStored, type Loaded } from '../load/load-context.js';
 import { isInAbandonedLoader } from '../load/load-owner.js';
@@ -107,9 +107,9 @@ export class Writer {
   }
 
   set(name: string, value: unknown, options: ResolvedLoadOptions): Promise<void> {
-    outerLoadOf()?.recordWrite(this.#codec.prefix, name, options.tags);
+    const isFill = outerLoadOf()?.recordWrite(this.#codec.prefix, name, options.tags) === true;
     const encoding = this.#tryEncode(this.#reporter.keyOf(name), value, options);
-    return this.#set(name, encoding, options).done.then(nothing);
+    return this.#set(name, encoding, options, isFill).done.then(nothing);
   }
 
   /**
@@ -188,11 +188,14 @@ export class Writer {
     const part = prefix.slice(this.#codec.prefix.length);
     const unsent = values as Map<string, Encoding>;
     const outer = outerLoadOf();
+    const fills = new Set<string>();
     for (const [key, value] of values) {
-      outer?.recordWrite(this.#codec.prefix, escapeName(prefix + String(key)), options.tags);
+      const name = escapeName(prefix + String(key));
+      if (outer?.recordWrite(this.#codec.prefix, name, options.tags)) fills.add(name);
       unsent.set(key, this.#tryEncode(part + String(key), value, options));
     }
-    const start = (name: string, encoding: Encoding): StartedCall => this.#set(name, encoding, options);
+    const start = (name: string, encoding: Encoding): StartedCall =>
+      this.#set(name, encoding, options, fills.has(name));
     return this.#runBatch('put', { prefix, tags: options.tags, unsent, start }).then(nothing);
   }
 
@@ -274,8 +277,10 @@ export class Writer {
 
   /**
    * Stores a value. If the value cannot be stored, the key is deleted, so that the previous value is no longer served.
+   *
+   * @param isFill True if a loader stores a key that it has missed. That changes nothing that its own value is built from.
    */
-  #set(name: string, encoding: Encoding, options: ResolvedLoadOptions): StartedCall {
+  #set(name: string, encoding: Encoding, options: ResolvedLoadOptions, isFill: boolean): StartedCall {
     const key = this.#reporter.keyOf(name);
     const remove = (): Promise<boolean> => this.#invalidator.invalidateKey(name, 'delete', options);
     if (encoding === undefined) return { done: remove(), bytes: 0 };
@@ -289,15 +294,15 @@ export class Writer {
       const reject = (): Promise<never> => Promise.reject(error);
       return { done: remove().then(reject, reject), bytes: 0 };
     }
-    const done = this.#put(name, key, encoding, options).catch((error) => {
+    const done = this.#put(name, encoding, options, isFill).catch((error) => {
       this.#reporter.cacheError('put', key, error);
       return this.#invalidator.invalidateKey(name, 'delete', options, true);
     });
     return { done: this.#dispatcher.writes.add(done), bytes: encoding.data.length };
   }
 
-  async #put(name: string, key: string, payload: Payload, options: ResolvedLoadOptions): Promise<void> {
-    const send = async (engine: Engine, deadlineMs: number): Promise<boolean> => {
+  async #put(name: string, payload: Payload, options: ResolvedLoadOptions, isFill: boolean): Promise<void> {
+    const put = async (engine: Engine, deadlineMs: number): Promise<boolean> => {
       try {
         await engine.put(name, payload, deadlineMs);
         return true;
@@ -306,10 +311,13 @@ export class Writer {
         // The previous value is deleted here, before the next write of the key is sent. If the delete came later, it
         // could undo that next write.
         await this.#dispatcher.engine.remove(name, deadlineMs);
-        this.#reporter.cacheError('put', key, error);
+        this.#reporter.cacheError('put', this.#reporter.keyOf(name), error);
         return false;
       }
     };
+    const send: typeof put = isFill
+      ? put
+      : (engine, ms) => this.#dispatcher.marks.write(name, 'delete', ms, () => put(engine, ms));
     const valueBytes = Buffer.byteLength(payload.data);
     await this.#dispatcher.change(name, { kind: 'set', send, tags: payload.tags, valueBytes });
     if (!options.staysInRegion) this.#regions?.invalidate(name, 'delete');
@@ -360,7 +368,9 @@ export class Writer {
   ): Promise<boolean> {
     const key = this.#reporter.keyOf(name);
     try {
-      return await lease.fill(this.#encode(key, written, options));
+      const payload = this.#encode(key, written, options);
+      const { marks, deadlineMs } = this.#dispatcher;
+      return await marks.write(name, 'delete', deadlineMs, () => lease.fill(payload));
     } catch (error) {
       // The call still succeeds, and the next read will load the value.
       void lease.release();
@@ -399,15 +409,4 @@ export class Writer {
       this.#reporter.rejection(operation, undefined, error),
     );
   }
-}
-
-/** Returns the names of the keys. The batch reports the invalid ones, so they are left out here. */
-function validNames(prefix: string, keys: readonly string[]): string[] {
-  return keys.flatMap((key) => {
-    try {
-      return nameOf(prefix, key);
-    } catch {
-      return [];
-    }
-  });
 }

@@ -28,3 +28,8 @@ export interface FoundServer {
    */
   readonly isDirect?: boolean | undefined;
 }
+
+/** Judges the reply to INFO. Proxies, such as the Redis Cloud proxy, do not report an executable. */
+export function isDirectServer(info: string): boolean {
+  return /^executable:\S/m.test(info);
+}

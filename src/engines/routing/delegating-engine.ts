@@ -98,6 +98,14 @@ export abstract class DelegatingEngine implements Engine {
     return this.delegate(tag, deadlineMs, (engine, ms) => engine.invalidateTag(tag, kind, ms));
   }
 
+  mark(key: string, markMs: number, deadlineMs: number): Promise<void> {
+    return this.delegate(key, deadlineMs, (engine, ms) => engine.mark(key, markMs, ms));
+  }
+
+  isMarked(key: string, deadlineMs: number): Promise<boolean> {
+    return this.delegate(key, deadlineMs, (engine, ms) => engine.isMarked(key, ms));
+  }
+
   barrierAge(key: string, prefix: string, deadlineMs: number, token: string): Promise<BarrierAge> {
     const call: EngineCall<BarrierAge> = (engine, ms, lease = token) =>
       engine.barrierAge(key, prefix, ms, lease);

@@ -141,7 +141,7 @@ export class Discovery implements EngineSource {
       onSocketConnected: () => this.#startup.onSocketConnected(),
     };
     const probe = (node: number, nodeListener: EngineListener): ServerProbe =>
-      new ServerProbe(servers[node], { ...this.#options, node }, nodeListener, {
+      new ServerProbe(servers[node], { ...this.#options, node, isOfRing: servers.length > 1 }, nodeListener, {
         onFound: (found) => this.#onFound(node, found),
       });
     if (ring === undefined) return new ServerNode((inner) => probe(0, inner), listener, { time, random });

@@ -9,8 +9,10 @@
  *   'old-redis'           a version of Redis that cannot be used
  *   'old-nuthatch'        a build of Nuthatch from before its first release, which lacks some commands
  */
+
 import { replyToString } from '../connection/reply-text.js';
 import type { FoundServer } from '../drivers/driver-factory.js';
+import { isDirectServer } from '../drivers/driver-factory.js';
 
 export type ClusterServerKind = 'nuthatch-cluster' | 'redis-cluster';
 export type ServerKind = 'nuthatch' | 'redis' | ClusterServerKind | 'sentinel' | 'old-redis' | 'old-nuthatch';
@@ -44,8 +46,7 @@ export function parseServerInfo(info: unknown, mode: string): FoundServer {
   if (nuthatch !== undefined)
     return { kind: 'nuthatch', version: nuthatch, mode, clusterId: field('nuthatch_cluster_id') };
   const valkey = field('valkey_version');
-  // Proxies, such as the Redis Cloud proxy, do not report an executable.
-  const isDirect = field('executable') !== undefined;
+  const isDirect = isDirectServer(text);
   if (valkey !== undefined) return { kind: 'valkey', version: valkey, mode, isDirect };
   return { kind: 'redis', version: field('redis_version') ?? 'unknown', mode, isDirect };
 }

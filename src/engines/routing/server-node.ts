@@ -139,6 +139,10 @@ export class ServerNode<Source extends EngineSource = EngineSource> extends Dele
     );
   }
 
+  override mark(key: string, ms: number, deadlineMs: number): Promise<void> {
+    return this.send('as a step', deadlineMs, () => this.source.engine.mark(key, ms, deadlineMs));
+  }
+
   override renew(key: string, token: string, deadlineMs: number): Promise<boolean> {
     return this.#sendIfAdmitted(() => this.source.engine.renew(key, token, deadlineMs));
   }

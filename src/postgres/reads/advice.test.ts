@@ -64,7 +64,7 @@ test('POSTGRES_UNFOLLOWED_LOADER: without barriers, load the page through follow
   await assertFollows(world, app, 1, () => app.followed.getOrLoad('page', () => app.user()));
 });
 
-test('LOST_CONTEXT: bind each task of the queue', async () => {
+test('a followed read in a shared queue reaches its loader, whether or not its task is bound', async () => {
   const world = new PostgresWorld();
   const [app] = await world.start(1, { cache: { near: { maxBytes: '1mb' } } });
   // The read that loses its context is a hit, as it usually is in a running application.
@@ -92,10 +92,11 @@ test('LOST_CONTEXT: bind each task of the queue', async () => {
       );
     return (await Promise.all([post(1), post(2)]))[1];
   };
-  const [warning] = await warningsOf('LOST_CONTEXT', () =>
-    world.finish(secondPost('wrong', (task) => task)()),
-  );
-  assert.match(warning, /user:2' .*AsyncResource\.bind/);
+  const unbound = secondPost('unbound', (task) => task);
+  const before = await world.finish(unbound());
+  world.db.begin().write(world.db.users, 2).commit();
+  await world.finish(app.followed.caughtUp());
+  assert.notEqual(await world.finish(unbound()), before);
   await assertFollows(
     world,
     app,

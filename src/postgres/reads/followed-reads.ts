@@ -34,7 +34,7 @@ import { CachedQueries } from '../queries/cached-queries.js';
 import { explain, type FollowedExplanation } from './explain.js';
 import type { FollowedStats } from './followed-cache.js';
 import { FollowedLoads, type LoadKind } from './followed-loads.js';
-import { agedTag, checkMaxAge, readAged } from './max-age.js';
+import { agedTag, checkMaxAge } from './max-age.js';
 import { readOrFallBack, type UntrustedRead } from './stale-fallback.js';
 import { readAndVerify } from './verified-read.js';
 
@@ -115,7 +115,7 @@ export class FollowedReads {
       );
     }
     const isSpecial =
-      this.#loads.outerLoad(this.#part, key) !== undefined ||
+      this.#loads.outerLoad() !== undefined ||
       options?.maxAge !== undefined ||
       this.#follower.announcing !== undefined;
     const read = isSpecial
@@ -255,7 +255,7 @@ export class FollowedReads {
   ): Promise<unknown[]> {
     const keys = checkKeys(given);
     const follower = this.#follower;
-    const outer = this.#loads.outerLoad(this.#part, keys[0]);
+    const outer = this.#loads.outerLoad();
     // The outer value inherits the tags of this read, so it needs neither its queries nor its waits.
     const tracked = outer && loaderContext();
     if (tracked !== undefined) {
@@ -264,7 +264,7 @@ export class FollowedReads {
     }
     if (options?.maxAge !== undefined) {
       const maxAgeMs = checkMaxAge(options.maxAge);
-      return readAged(() => read(this.#route(`-aged:${maxAgeMs}`, { kind: 'aged', maxAgeMs }), options));
+      return read(this.#route(`-aged:${maxAgeMs}`, { kind: 'aged', maxAgeMs }), options);
     }
     if (outer !== undefined && !(await orAborted(this.#loads.mayUseHits(outer), options?.signal)))
       return read(this.#route(`-nested:${outer.id}`, { kind: 'nested', outer }), options);

@@ -3,7 +3,7 @@
  * accepted however busy its tables are. Instead, it has a deadline (client/load/deadline-tags.pure.ts).
  */
 import type { Duration } from '../../base/index.js';
-import { checkDuration, currentInheritance, MAX_TTL_MS } from '../../client/adapter-api.js';
+import { checkDuration, MAX_TTL_MS } from '../../client/adapter-api.js';
 import { ClientOptionsError } from '../../client/index.js';
 import { shortLivedTag } from '../../engines/index.js';
 
@@ -21,14 +21,4 @@ export function checkMaxAge(maxAge: Duration): number {
 /** Returns the tag through which `followed.delete` reaches the values of all ages. It is not among those of tags.pure.ts. */
 export function agedTag(followerName: string): string {
   return shortLivedTag(`nuthatch-aged:${followerName}`);
-}
-
-/** Makes a read with `maxAge`. If a loader makes it and cannot learn its deadline, the loader's value is not stored. */
-export async function readAged<T>(read: () => Promise<T>): Promise<T> {
-  const outer = currentInheritance();
-  try {
-    return await read();
-  } finally {
-    if (outer?.hasUnknownTags) outer.isStale = true;
-  }
 }

@@ -70,14 +70,15 @@ function accessOf(flags: readonly KeyFlag[]): number {
 }
 
 /**
- * The client library cannot do without three requests. It takes a server that refuses INFO SERVER for Redis. It expects no
+ * The client library cannot do without four requests. It takes a server that refuses INFO SERVER for Redis. It expects no
  * reply to CLIENT REPLY SKIP, so it would take an error for the reply to another request, and return wrong values.
- * Without CLUSTER MYID, it cannot tell whether an address has led it to the right node.
+ * Without CLUSTER MYID, it cannot tell whether an address has led it to the right node. Without LEASE.MARKS, its writes
+ * would silently miss the values that other users have built from their keys.
  */
 function isAlwaysAllowed({ name, spec }: Command, request: Request): boolean {
   if (name === 'info') return request.count === 2 && request.is(1, 'SERVER');
   if (name === 'client|reply') return request.is(2, 'SKIP');
-  return name === 'cluster|myid' || spec.flags.includes('no_auth');
+  return name === 'cluster|myid' || name === 'lease.marks' || spec.flags.includes('no_auth');
 }
 
 function keysDenial(user: User, spec: CommandSpec, request: Request): Denial | undefined {

@@ -43,18 +43,21 @@ export const Trait = {
   RUNS_SCRIPT: 4194304,
   /** A script may not call it. */
   NO_SCRIPT: 8388608,
+  /** The library writes a key with it: see mark-reports.ts. */
+  REPORTS_MARK: 16777216,
 } as const;
 
 const neverQueued = new Set(['exec', 'discard', 'multi', 'watch', 'quit', 'reset']);
 const whileSubscribed = new Set(
   'ping subscribe ssubscribe sunsubscribe unsubscribe psubscribe punsubscribe quit reset'.split(' '),
 );
+const reportsMark = new Set(['unlink', 'lease.expire', 'lease.fill', 'lease.incr', 'lease.force']);
 const secret = new Set(['auth', 'hello', 'config|set']);
 /** The caller knows the value afterwards, so the next change must be reported to it. */
 const writesThatRead = new Set(['lease.get', 'lease.fill']);
 /** These commands access keys, but do not count as traffic on them. */
 const uncounted = new Set(
-  'object|encoding object|freq object|idletime object|refcount memory|usage watch lease.fail lease.renew lease.barrierage'.split(
+  'object|encoding object|freq object|idletime object|refcount memory|usage watch lease.fail lease.renew lease.barrierage lease.mark'.split(
     ' ',
   ),
 );
@@ -90,6 +93,7 @@ export function traitsOf(spec: CommandSpec): number {
     has('skip_monitor', Trait.SKIP_MONITOR) |
     when(neverQueued.has(spec.name), Trait.NEVER_QUEUED) |
     when(whileSubscribed.has(spec.name), Trait.WHILE_SUBSCRIBED) |
+    when(reportsMark.has(spec.name), Trait.REPORTS_MARK) |
     when(secret.has(spec.name), Trait.SECRET) |
     when(mayPublish.has(spec.name), Trait.PUBLISHES) |
     when(readsKeys(spec), Trait.READS_KEYS) |

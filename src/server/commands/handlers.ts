@@ -15,6 +15,7 @@ import { numberHandlers } from './data/incr-decr.js';
 import { keyHandlers } from './data/keys.js';
 import { lcsHandlers } from './data/lcs.js';
 import { leaseHandlers } from './data/leases.js';
+import { markHandlers } from './data/marks.js';
 import { memoryUsageHandlers, objectHandlers } from './data/object.js';
 import { scanHandlers } from './data/scan.js';
 import { setHandlers } from './data/set.js';
@@ -56,6 +57,7 @@ export const handlers: Handlers = {
   ...leaseHandlers,
   ...tagHandlers,
   ...barrierHandlers,
+  ...markHandlers,
   ...counterHandlers,
   ...objectHandlers,
   ...memoryUsageHandlers,

@@ -42,7 +42,7 @@ const untyped = {
   same: list(`SET k v NX, SETNX k v, MSETNX k v, MGET k, EXISTS k, EXPIRE k 9, PEXPIRE k 9, EXPIRETIME k, PEXPIRETIME k,
     TTL k, PTTL k, PERSIST k, TYPE k, COPY k o, TOUCH k, OBJECT ENCODING k, OBJECT FREQ k, OBJECT IDLETIME k,
     OBJECT REFCOUNT k, MEMORY USAGE k, WATCH k, LEASE.FILL k token v, LEASE.FILL k * v IFSAME, LEASE.FAIL k token,
-    LEASE.RENEW k token, LEASE.DEL k token, LEASE.RESTORE k token, LEASE.BARRIERAGE k 1`),
+    LEASE.RENEW k token, LEASE.DEL k token, LEASE.RESTORE k token, LEASE.BARRIERAGE k 1, LEASE.MARK k 1`),
 };
 const WRONG_TYPE = new ReplyError(errors.wrongType);
 

@@ -200,6 +200,8 @@ export class Session<Node = unknown, Command = CommandTraits> {
   invalidations = 0;
   /** True after LEASE.TAGS ON. */
   listsTags = false;
+  /** It is set by LEASE.MARKS. */
+  markReports: { readonly cache: string; readonly isOfRing: boolean } | undefined = undefined;
   leases: SessionLeases | undefined = undefined;
   blocked: BlockedCommand | undefined = undefined;
   /** The request that CLIENT PAUSE delays. */

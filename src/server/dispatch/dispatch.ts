@@ -27,6 +27,7 @@ import { Mode, muteReplies, NodeMode, ReplyMode } from '../connection/session.js
 import type { Command } from './command.js';
 import type { CommandSession } from './command-node.js';
 import { tokenArgument } from './lease-tokens.js';
+import { reportMark } from './mark-reports.js';
 import { lacksMemory, OUT_OF_MEMORY_ERROR } from './out-of-memory.js';
 
 /** Larger requests and replies take noticeable time. */
@@ -51,7 +52,8 @@ export function dispatch(session: CommandSession, request: Request): void {
 
 /** Like `dispatch`, for a request whose command has already been found and whose arity has been checked. */
 export function dispatchKnown(session: CommandSession, command: Command, request: Request): void {
-  if ((session.modes | session.node.modes) === 0) execute(session, command, request);
+  if ((session.modes | session.node.modes | (command.flags & Trait.REPORTS_MARK)) === 0)
+    execute(session, command, request);
   else if (needsCare(session)) dispatchWithCare(session, request);
   else if (isPermitted(session, command, request) && passesGate(session, command, request))
     executeHolding(session, command, request);
@@ -112,6 +114,7 @@ function admittedAs({ node }: CommandSession, command: Command, request: Request
 /** Executes the command, and marks replies that must wait for the lease, replicas or near caches. */
 function executeHolding(session: CommandSession, command: Command, request: Request): void {
   const { acks, outbox, shardStore, modes } = session.node;
+  if ((command.flags & Trait.REPORTS_MARK) !== 0) reportMark(session, request);
   if ((modes & NodeMode.HOLDS_REPLIES) === 0 || (command.flags & SPEAKS_OF_WRITES) === 0) {
     execute(session, command, request);
     return;

@@ -48,6 +48,7 @@ export class MemoryDriver implements Engine {
   readonly #serializer: Serializer;
   readonly #leaseMs: number;
   readonly #barriers: EngineOptions['barriers'];
+  readonly #marks: EngineOptions['marks'];
   /** Only a batch of deletes needs a barrier here, because tags and prefixes are deleted in one step. */
   readonly #site: BarrierSite = {
     keepsOrder: true,
@@ -66,6 +67,7 @@ export class MemoryDriver implements Engine {
     this.#serializer = serializer;
     this.#leaseMs = leaseMs;
     this.#barriers = options.barriers;
+    this.#marks = options.marks;
     this.#client = new MemoryClient(listener, { tracks: tracksFromStart(near), node });
     memory.join(this.#client);
     // Reachability is reported asynchronously, as it is for a connection.
@@ -225,6 +227,17 @@ export class MemoryDriver implements Engine {
     });
   }
 
+  mark(key: string, ms: number): Promise<void> {
+    const { leases, store } = this.#memory;
+    return this.#runOn(key, (block, length, nowMs) =>
+      leases.marks.mark(store.hashOf(DB, block, 0, length), ms, nowMs, store.maxBytes),
+    );
+  }
+
+  isMarked(key: string): Promise<boolean> {
+    return this.#runOn(key, (block) => this.#isMarked(block));
+  }
+
   barrierAge(_key: string, prefix: string): Promise<BarrierAge> {
     const { leases, time } = this.#memory;
     return this.#run(() => leases.barriers.oldestAgeMs(DB, prefix, time.now()) ?? 'none');
@@ -269,8 +282,14 @@ export class MemoryDriver implements Engine {
   #runOn<T>(key: string, work: (block: Block, length: number, nowMs: number) => T): Promise<T> {
     return this.#run(() => {
       const block = keyBlock(key);
+      if (this.#marks?.isWatched(key) && this.#isMarked(block)) this.#marks.report(key, 'marked');
       return work(block, block.bytes.length, this.#memory.time.now());
     });
+  }
+
+  #isMarked(key: Block): boolean {
+    const { leases, store, time } = this.#memory;
+    return leases.marks.isMarked(store.hashOf(DB, key, 0, key.bytes.length), time.now());
   }
 
   #setBarrier(prefix: string, id: string, ms: number): boolean {

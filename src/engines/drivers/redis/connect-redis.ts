@@ -187,6 +187,7 @@ export function connectRedis(
       tags: cluster?.tags,
       own,
       confirmerFor,
+      seesOtherKeys: () => (cluster === undefined ? isDirect : !cluster.isPrepared()),
       announce: (key, onTracked) => tracking.announce(connection, key, onTracked),
       ...(isDirect && { reportsInOrder: () => tracking.isGranted }),
       waits: (onWake, { look, track }) =>

@@ -44,6 +44,8 @@ export interface RedisDriverParts {
   readonly announce?: (key: string, onTracked?: () => void) => void;
   /** Call this before each plain GET. If it returns a confirmer, the working set wants the value. */
   readonly confirmerFor?: (key: string, deadlineMs: number) => HitConfirmer | undefined;
+  /** Returns true if a script that finds no key can be sure that there is none. A proxy, or a slot that is moving, may hide it. */
+  readonly seesOtherKeys?: () => boolean;
   /** Returns true if the server reports changes, and each report arrives before the replies to later commands. */
   readonly reportsInOrder?: () => boolean;
 }

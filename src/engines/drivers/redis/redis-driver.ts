@@ -28,6 +28,7 @@ import type {
 } from '../engine.js';
 import { isLook, leaseMsOf, UNTRACKED } from '../engine.js';
 import type { InvalidationKind } from '../invalidation-kind.pure.js';
+import type { KeyMarks } from '../key-marks.js';
 import { LeaseReplyPool } from '../lease-reply.js';
 import { tracksFromStart } from '../near-mode.js';
 import { ValueLimit } from '../value-limit.js';
@@ -47,9 +48,10 @@ import { putScript } from './lua/put.js';
 import { readScript } from './lua/read.js';
 import { removeIfLeasedScript, removeScript } from './lua/remove.js';
 import { renewScript } from './lua/renew.js';
+import { DELETED_TAG_MS, isMarked, reportingMarks } from './lua/report-marks.js';
 import { type Entry, PlainLeases } from './plain-leases.js';
 import type { RedisDriverParts } from './redis-driver-parts.js';
-import { ScriptCalls } from './script-calls.js';
+import { type ScriptCall, ScriptCalls } from './script-calls.js';
 import { type LeaseTime, LeaseTimes } from './tags/lease-times.js';
 import { RecentMap } from './tags/recent-map.js';
 import { CURRENT, type OpenTags, TagTracker } from './tags/tag-invalidation.js';
@@ -137,6 +139,7 @@ export class RedisDriver implements Engine {
         keyPrefix: parts.keyPrefix,
         pending: options.pendingTags,
         cachePrefix: options.barriers?.prefix,
+        keepsOrder: parts.seesOtherKeys,
         at: (tag, ms, call, options) => {
           const calls = (): ReturnType<typeof call> => call(this.tagKeys, ms);
           return parts.guardTag === undefined
@@ -504,6 +507,22 @@ export class RedisDriver implements Engine {
     return this.tags.change(tag, kind, deadlineMs);
   }
 
+  async mark(key: string, ms: number, deadlineMs: number): Promise<void> {
+    const [own] = this.#marksOf(key);
+    await this.tags.open([own], ms + DELETED_TAG_MS, this.#parts.time.now() + deadlineMs);
+  }
+
+  async isMarked(key: string, deadlineMs: number): Promise<boolean> {
+    const [ownMs, siteMs] = await Promise.all(
+      this.#marksOf(key).map((tag) => this.tags.lifetime(tag, deadlineMs)),
+    );
+    return isMarked(ownMs, siteMs);
+  }
+
+  #marksOf(key: string): readonly string[] {
+    return (this.#options.marks as KeyMarks).tags.marksOf(key);
+  }
+
   barrierAge(_key: string, prefix: string, deadlineMs: number): Promise<BarrierAge> {
     return this.tags.barrierKey.ageOf(prefix, deadlineMs);
   }
@@ -598,7 +617,33 @@ export class RedisDriver implements Engine {
     };
     const failed = (error: unknown): never => this.#writeFailed(key, error);
     const { isDue, canWait } = kind;
-    return this.#scripts.run(script, key, args, { deadlineMs, take, failed, isDue, canWait });
+    const options = { deadlineMs, take, failed, isDue, canWait };
+    return this.#options.marks?.isWatched(key)
+      ? this.#runReportingMarks(script, key, args, options)
+      : this.#scripts.run(script, key, args, options);
+  }
+
+  #runReportingMarks<R>(
+    script: LuaScript,
+    key: string,
+    args: readonly Argument[],
+    options: ScriptCall<Uint8Array, R> & { readonly take: (reply: Reply) => R },
+  ): Promise<R> {
+    const { marks, isOfRing } = this.#options;
+    const { keyPrefix = '', seesOtherKeys, tags: ofCluster } = this.#parts;
+    if (!seesOtherKeys?.() || (isOfRing && ofCluster === undefined)) {
+      marks?.report(key, 'unknown');
+      return this.#scripts.run(script, key, args, options);
+    }
+    const take = (reply: Reply): R => {
+      const [result, ownMs, siteMs] = Array.isArray(reply) ? reply : [reply];
+      if (typeof ownMs !== 'number' || typeof siteMs !== 'number' || !seesOtherKeys())
+        marks?.report(key, 'unknown');
+      else if (isMarked(ownMs, siteMs)) marks?.report(key, 'marked');
+      return options.take(result);
+    };
+    const names = this.#marksOf(key).map((name) => keyPrefix + name);
+    return this.#scripts.run(reportingMarks(script), key, [...names, ...args], { ...options, take });
   }
 
   #writeFailed(key: string, error: unknown): never {

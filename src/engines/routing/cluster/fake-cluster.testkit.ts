@@ -134,6 +134,8 @@ export class FakeNode {
         return `%4\r\n${bulk('version')}${bulk('7.4.0')}${bulk('proto')}:3\r\n${bulk('mode')}${bulk(this.mode)}${bulk('role')}${bulk('master')}`;
       case 'CLIENT':
       case 'LEASE.ACKS':
+      case 'LEASE.MARK':
+      case 'LEASE.MARKS':
       case 'LEASE.TAGS':
       case 'READONLY':
         return OK;

@@ -82,6 +82,20 @@ export class RingRouter extends DelegatingEngine {
     );
   }
 
+  /**
+   * On Redis, a value checks its tags on its own server, so it would not notice if the server of the key had evicted the mark. Every
+   * server that responds is therefore asked.
+   */
+  override async isMarked(key: string, deadlineMs: number): Promise<boolean> {
+    const ask = (node: ServerNode, at: number): Promise<boolean> =>
+      at === this.nodeOf(key)
+        ? node.isMarked(key, deadlineMs)
+        : node
+            .send('as a step', deadlineMs, () => node.source.engine.isMarked(key, deadlineMs))
+            .catch(() => false);
+    return (await Promise.all(this.#nodes.map(ask))).includes(true);
+  }
+
   close(): void {
     for (const node of this.#nodes) node.close();
   }

@@ -389,6 +389,9 @@ export class Gate implements MemberListener {
       this.replies = new ClusterReplies(self, this.view);
       if (topology !== before?.topology) this.subscribers.push(topology.version);
     }
+    const hadOwnKeys = this.#role === 'primary' && shard?.id === this.#shard?.id;
+    const gainsKeys = !hadOwnKeys || (before !== undefined && this.view?.losesSlotsTo(before) === true);
+    if (role === 'primary' && gainsKeys && topology?.version !== 1) node.leases.table.marks.lose();
     const hasNewRole =
       role !== this.#role || shard?.id !== this.#shard?.id || shard?.epoch !== this.#shard?.epoch;
     if (role === 'primary' && this.#role === 'replica') this.promotions++;

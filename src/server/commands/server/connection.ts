@@ -88,6 +88,7 @@ export const connectionHandlers = {
     session.noEvict = false;
     session.pushedAcks = undefined;
     session.listsTags = false;
+    session.markReports = undefined;
     session.modes &= ~Mode.NO_TOUCH;
     // As in Redis, RESET after CLIENT REPLY SKIP has no reply.
     if (session.replyMode === ReplyMode.OFF) unmuteReplies(session);

@@ -1,9 +1,13 @@
 /** Creates a driver that uses an application's existing Redis client. Closing the driver leaves that client open. */
 
+import type { Reply } from '../../../../resp/index.js';
+import { replyToString } from '../../../connection/reply-text.js';
+import { utf8Text } from '../../../connection/string-decoders.js';
 import { ClientError, ReplyFailure } from '../../../errors/errors.js';
 import { createRandom } from '../../../time/random.js';
 import { ResponsiveStopwatch } from '../../../time/responsive-time.js';
 import type { TimeSource } from '../../../time/time-source.js';
+import { isDirectServer } from '../../driver-factory.js';
 import type { EngineListener, EngineOptions } from '../../engine.js';
 import { PolledWaits } from '../lease-waits.js';
 import { refuseNodes } from '../lua/lua-script.js';
@@ -22,10 +26,19 @@ export function createExistingClientDriver(
   guardTag?: GuardTag,
 ): RedisDriver {
   const random = createRandom();
+  let isDirect = false;
+  const askIfDirect = (): void => {
+    const take = (info: Reply<string>): void => {
+      isDirect = isDirectServer(replyToString(info));
+    };
+    // If the question fails, each write takes a second round trip to look for marks.
+    caller.call(['INFO', 'server'], { deadlineMs: READY_MS, decode: utf8Text, take }).catch(() => {});
+  };
   const driver = new RedisDriver(
     {
       caller,
       readsDirectly: caller.isOfOneServer,
+      seesOtherKeys: () => isDirect,
       time,
       guardTag,
       keyPrefix: caller.keyPrefix,
@@ -48,6 +61,8 @@ export function createExistingClientDriver(
   );
   caller.listen((problem) => {
     listener.onReachability(problem, options.node ?? 0);
+    isDirect = false;
+    if (problem === undefined && caller.isOfOneServer) askIfDirect();
     if (problem === undefined) driver.connected();
     else driver.disconnected();
   });

@@ -17,6 +17,7 @@
  * that time, values are validated without asking the server.
  */
 import { isShortLivedTagName, isTagName } from '../../../keys/tag-names.pure.js';
+import { DELETED_TAG_MS } from '../lua/report-marks.js';
 import { RecentMap } from './recent-map.js';
 import type { StoredTag, TagState } from './tag-format.js';
 
@@ -33,8 +34,6 @@ interface SeenTag {
 
 /** Released libraries assume that no load takes this long, and that the key of a tag lives at least as long. */
 const MIN_TAG_TTL_MS = 3_600_000;
-/** Processes rely on each other to keep the key of a short-lived tag for this long, so it can never be lowered. */
-const MIN_SHORT_LIVED_TTL_MS = 60_000;
 /** The client's clock and the server's clock are assumed to differ in speed by at most 5%. */
 const MIN_CLOCK_RATE = 0.95;
 /** Each tag takes about 200 bytes, and up to twice this number of tags may be kept. */
@@ -47,7 +46,7 @@ const MISSING = { generation: '', expiries: 0, changedMs: 0 } as const;
 
 /** Returns the minimum TTL that the key of a tag has after a fill has used the tag or the tag has changed. */
 export function minTtlMsOf(tag: string): number {
-  return isShortLivedTagName(tag) ? MIN_SHORT_LIVED_TTL_MS : MIN_TAG_TTL_MS;
+  return isShortLivedTagName(tag) ? DELETED_TAG_MS : MIN_TAG_TTL_MS;
 }
 
 export class SeenTags {
@@ -196,7 +195,5 @@ function lostMs(tag: string, before: SeenTag | undefined, nowMs: number): number
 
 /** Like `lostMs`, but for a change whose key has expired. For an ordinary tag, no load is assumed to be that old. */
 function expiredChangeMs(tag: string, nowMs: number): number {
-  return isShortLivedTagName(tag)
-    ? nowMs - MIN_CLOCK_RATE * MIN_SHORT_LIVED_TTL_MS
-    : Number.NEGATIVE_INFINITY;
+  return isShortLivedTagName(tag) ? nowMs - MIN_CLOCK_RATE * DELETED_TAG_MS : Number.NEGATIVE_INFINITY;
 }
