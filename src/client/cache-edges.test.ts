@@ -184,13 +184,13 @@ test('an invalidation that cannot be retried is rejected immediately with the or
   await settle();
   assert.ok(tooLong.error instanceof ClientError && tooLong.error.code === 'TOO_LARGE');
   assert.equal(cache.stats().pendingInvalidations, 0);
-  cache.close();
+  await cache.close();
   const closed = watch(cache.delete('k'));
   await settle();
   assert.ok(closed.error instanceof ClientError && closed.error.code === 'CLOSED');
 });
 
-test('a failed clear rejects with the cause within its deadline, and is not retried', async () => {
+test('a failed clear rejects with the cause within its deadline, and stays pending', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ prefix: 'a:', near });
   await read(world, cache.set('k', 1));
@@ -206,7 +206,7 @@ test('a failed clear rejects with the cause within its deadline, and is not retr
   );
   world.failure = undefined;
   await world.pass(60_000);
-  assert.equal(await read(world, cache.get('k')), 1);
+  assert.equal(await read(world, world.cache({ prefix: 'a:' }).get('k')), undefined);
 });
 
 test('writeThrough rejects with the error of the database write, even if the invalidation fails too', async () => {

@@ -538,7 +538,7 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
    * Deletes every key that starts with the `prefix` of this cache.
    *
    * @returns The number of deleted keys. It may be too low if a failover interrupts the call.
-   * @throws {ClientError} If a node makes no progress for `invalidationDeadline`. The client does not retry after that.
+   * @throws {ClientError} If a node makes no progress for `invalidationDeadline`. The client keeps retrying after that.
    * @throws {ClientError} `ARGUMENT` if the cache has no prefix, unless it is purely in memory.
    * @example
    * const cache = createCache({ url, prefix: 'shop:' });
@@ -554,7 +554,7 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
    *
    * @param prefix A non-empty prefix. The prefix of the cache is prepended to it.
    * @returns The number of deleted keys. It may be too low if a failover interrupts the call.
-   * @throws {ClientError} If a node makes no progress for `invalidationDeadline`. The client does not retry after that.
+   * @throws {ClientError} If a node makes no progress for `invalidationDeadline`. The client keeps retrying after that.
    * @example
    * await cache.deleteByPrefix('user:');
    */
@@ -739,19 +739,21 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
   }
 
   /**
-   * Closes the cache. It releases the load leases of running loads, waits for the writes and invalidations in flight,
-   * and closes the connections. A running `writeThrough` gets up to `invalidationDeadline` to finish.
-   * After the call, `getOrLoad` bypasses the cache and runs the loader. Await this method
-   * before you call `process.exit()`.
+   * Closes the cache. It releases the load leases of running loads, waits for writes and invalidations, and closes the
+   * connections. After the call, `getOrLoad` bypasses the cache and runs the loader. Await this method before you call
+   * `process.exit()`.
    *
-   * If you call this method on a view from `part()`, it closes nothing and behaves like `settled`.
+   * Running calls of `transaction` and `writeThrough` get up to `invalidationDeadline` to finish, and pending invalidations
+   * then get as long again. Those that are left are reported by the `invalidationsLost` event, or else by a warning.
+   *
+   * On a view from `part()`, this method closes nothing. It waits as `settled` does, and also for pending invalidations.
    *
    * @returns A promise that resolves when the cache is closed. It never rejects.
    * @example
    * await cache.close();
    */
   close(): Promise<void> {
-    return this.#part === '' ? this.#core.close() : this.settled();
+    return this.#part === '' ? this.#core.close() : this.#core.closePart();
   }
 
   /**

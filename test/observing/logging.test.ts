@@ -90,8 +90,8 @@ test('lost invalidations are errors, and the passwords of the URLs are not logge
   await Promise.all([cache.close(), cache.close()]);
   const errors = lines.filter((line) => line.startsWith('error'));
   assert.equal(errors.length, 2);
-  assert.match(errors[0], /acknowledged all invalidations \(1 lost, such as "user:7"\)/);
-  assert.match(errors[1], /closed with pending invalidations, which are now lost \(1 in all\)/);
+  for (const [at, port] of [here, there].entries())
+    assert.match(errors[at], new RegExp(`${port} acknowledged all invalidations \\(1 lost, such as "user:7"`));
   assert.doesNotMatch(lines.join(), /hunter2/);
 });
 

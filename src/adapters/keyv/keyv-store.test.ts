@@ -200,7 +200,7 @@ test('a failed delete causes a warning unless the cache retries it, because Keyv
   await cache.close();
   const afterClose = await warningsOf('KEYV_DELETE_FAILED', deleteAll);
   const methodOf = (message: string) => /^A call of (\w+) /.exec(message)?.[1];
-  assert.deepEqual(whileDown.map(methodOf), ['clear']);
-  assert.deepEqual(afterClose.map(methodOf), ['delete', 'deleteMany']);
+  assert.deepEqual(whileDown, []);
+  assert.deepEqual(afterClose.map(methodOf), ['delete', 'deleteMany', 'clear']);
   for (const message of afterClose) assert.match(message, /closed/);
 });

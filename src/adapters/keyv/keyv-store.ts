@@ -44,7 +44,7 @@ export interface KeyvStore {
   deleteMany(keys: string[]): Promise<boolean>;
   /** Deletes all keys of the namespace, and no others. */
   clear(): Promise<void>;
-  /** Waits for the background work of the cache. The cache stays open, because other code may be using it. */
+  /** Waits for the background work and the pending invalidations of the cache. The cache stays open, because other code may be using it. */
   disconnect(): Promise<void>;
   /** Does nothing. A write that fails rejects, and the cache reports all other failures through its own events. */
   on(event: string, listener: (error: unknown) => void): KeyvStore;
@@ -158,7 +158,7 @@ class Store implements KeyvStore {
   }
 
   disconnect(): Promise<void> {
-    return this.#cache.settled();
+    return this.#current.part.close();
   }
 
   // Forwarding `cacheError` would do harm: Keyv 5 drops an error that has no listener, and Keyv 6 throws it.
@@ -179,10 +179,10 @@ function warnOfMistake(error: unknown): never {
 
 /**
  * Keyv 5 drops the error of a delete too, and returns false as it does for a missing key. The cache leaves it to its caller to
- * report a delete that it will not retry, so the stale value would go unnoticed. It never retries a `clear` that has rejected.
+ * report a delete that it will not retry, so the stale value would go unnoticed.
  */
 function warnOfLostDelete(method: string, error: unknown): never {
-  if (error instanceof ClientError && (method === 'clear' || !error.retryable)) {
+  if (error instanceof ClientError && !error.retryable) {
     const message = `A call of ${method} on a Keyv store has failed, so reads may return stale values. ${error.message}`;
     warnOnce({ code: 'KEYV_DELETE_FAILED', kind: method, message });
   }

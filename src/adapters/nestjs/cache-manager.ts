@@ -236,9 +236,9 @@ export class CacheManager {
     return this.#events.off(event, listener);
   }
 
-  /** Waits for the background work of the cache. The cache stays open, because other code may be using it. */
+  /** Waits for the background work and the pending invalidations of the cache. The cache stays open, because other code may be using it. */
   async disconnect(): Promise<undefined> {
-    await this.#cache.settled();
+    await this.#cache.close();
   }
 
   /** Returns a random identifier of this cache manager. */

@@ -1,5 +1,5 @@
 /**
- * Carries out the invalidations of Next.js tags, and retries them until the cache acknowledges them or is closed.
+ * Carries out the invalidations of Next.js tags, and retries them until the cache acknowledges them, or `close` gives up.
  *
  * Next.js reports each invalidation to every handler. Calls that are made together are therefore merged. Each tag is
  * retried independently of the others, so that a node that is down does not delay the tags on other nodes.
@@ -50,7 +50,7 @@ export class PendingInvalidations {
       return this.add(EVERYTHING, 0);
     if (pending === undefined) {
       this.#pending.set(tag, (pending = { staleMs, next: undefined, calls: undefined, isRetrying: false }));
-      void Promise.resolve().then(() => this.#run(tag, pending as Pending));
+      void this.#run(tag, pending);
     }
     pending.staleMs = Math.min(pending.staleMs, staleMs);
     return (pending.next ??= createAttempt()).ended;
@@ -79,7 +79,13 @@ export class PendingInvalidations {
   }
 
   async #run(tag: string, pending: Pending): Promise<void> {
-    while (pending.next !== undefined && !this.#api.cache.isClosed) {
+    let hasGivenUp = false;
+    const release = this.#api.holdOpen(() => (hasGivenUp = true));
+    // The other calls of this tick join the first attempt.
+    await Promise.resolve();
+    while (pending.next !== undefined && !hasGivenUp) {
+      // A cache that is closing no longer reads, so it cannot tell since when an entry may be served as stale.
+      if (this.#api.cache.isClosed) pending.staleMs = 0;
       const attempt = pending.next;
       pending.next = undefined;
       pending.calls = this.#api.watchCalls();
@@ -92,6 +98,7 @@ export class PendingInvalidations {
     }
     pending.next?.end();
     this.#pending.delete(tag);
+    release();
   }
 
   async #attempt(calls: WatchedCalls, tag: string, staleMs: number): Promise<boolean> {

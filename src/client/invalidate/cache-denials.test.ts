@@ -81,7 +81,7 @@ test('a prefix that stands for too many pending keys is given up and reported wh
   cache.on('cacheError', ({ error }) => isDenied(error) && denied.push(error.message));
   world.failure = outage;
   // The second key does not fit into the retry queue, so the queue stores their common prefix instead.
-  for (const letter of 'ab') await read(world, cache.delete(`user:${letter.repeat(1_500_000)}`), 1);
+  for (const letter of 'ab') await read(world, cache.delete(`user:${letter.repeat(13_000_000)}`), 1);
   world.failure = denial;
   await world.pass(10_000);
   assert.equal(cache.stats().pendingInvalidations, 0);

@@ -81,7 +81,7 @@ test('a cache without a prefix bypasses the keys that overflowed its retry queue
   world.failure = new ClientError('DEADLINE', 'no answer');
   database.value = 2;
   // The second key does not fit into the retry queue, so the queue stores their common prefix instead.
-  const large = ['a', 'b'].map((letter) => `user:${letter.repeat(1_500_000)}`);
+  const large = ['a', 'b'].map((letter) => `user:${letter.repeat(13_000_000)}`);
   const deletes = [...large, 'user:1'].map((key) => watch(cache.delete(key)));
   await world.pass(6_000);
   assert.ok(deletes.every(({ error }) => error instanceof InvalidationPending));
@@ -94,14 +94,18 @@ test('a cache without a prefix bypasses the keys that overflowed its retry queue
   assert.equal(cache.stats().pendingInvalidations, 0);
 });
 
-test('close stops retrying invalidations, and immediately rejects the callers that wait for them', async () => {
+test('when close gives up, it rejects the callers that are still waiting', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
   world.failure = new ClientError('DEADLINE', 'no answer');
-  const done = watch(cache.delete('k'));
+  void cache.delete('earlier');
+  void cache.close();
   await world.pass(1_000);
-  cache.close();
-  await settle();
+  // A standalone node counts as down after `invalidationDeadline`, unless it has acknowledged something since.
+  world.isDown = (key) => key !== 'other';
+  await cache.delete('other');
+  const done = watch(cache.delete('k'));
+  await world.pass(4_010);
   assert.ok(done.error instanceof ClientError && done.error.code === 'CLOSED');
   assert.match(done.error.message, /closed before the server acknowledged/);
 });

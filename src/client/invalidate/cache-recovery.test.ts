@@ -5,19 +5,33 @@ import { ClientError, ReplyFailure } from '../../engines/errors/errors.js';
 import { KeysFailed } from '../batch/keys-failed.js';
 import { CacheWorld, read, watch } from '../cache-world.testkit.js';
 import { mutants } from '../load/nested-mutants.testkit.js';
-import { retryQueueDefaults } from './retry-queue.pure.js';
 
 test('the scan that replaces pending deletes runs once, however long it takes', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ prefix: 'shop:', allowPending: true, invalidationDeadline: '100ms' });
   world.failure = new ClientError('NOT_CONNECTED', 'no connection');
-  await cache.deleteMany(Array.from({ length: retryQueueDefaults.maxKeys + 1 }, (_, i) => `user:${i}`));
+  // The second key does not fit into the retry queue.
+  for (const letter of 'ab') await cache.delete(`user:${letter.repeat(13_000_000)}`);
   world.failure = undefined;
   world.answerMs = 20_000;
   await world.pass(21_000);
   assert.equal(world.calls.filter((call) => call === 'clear').length, 1);
   assert.equal(cache.stats().pendingInvalidations, 0);
 });
+
+for (const method of ['deleteMany', 'setMany'] as const)
+  test(`a ${method} with 12,000 keys that fails deletes no other key later`, async () => {
+    const world = new CacheWorld();
+    const cache = world.cache({ prefix: 'shop:', allowPending: true, invalidationDeadline: '1ms' });
+    const keys = Array.from({ length: 12_000 }, (_, i) => `user:${i}`);
+    await cache.setMany({ 'user:0': 1, 'user:11999': 1, 'user:other': 1 });
+    world.failure = new ClientError('NOT_CONNECTED', 'no connection');
+    await (method === 'setMany' ? cache.setMany(new Map(keys.map((key) => [key, 2]))) : cache.deleteMany(keys));
+    world.failure = undefined;
+    await world.pass(2_000);
+    assert.equal(cache.stats().pendingInvalidations, 0);
+    assert.deepEqual(await cache.getMany(['user:0', 'user:11999', 'user:other']), [undefined, undefined, 1]);
+  });
 
 const outage = new ClientError('NOT_CONNECTED', 'no connection');
 const denial = new ReplyFailure('UNLINK', 'NOPERM this user has no permissions', 'NOPERM');

@@ -17,6 +17,8 @@
  * If a key of a `deleteMany` is still pending when the call ends, the whole call is sent again once its pending keys have
  * been acknowledged. With `allowPending`, reads of all its keys bypass the cache until then.
  *
+ * `clear` retries by itself until `invalidationDeadline`. It then rejects, and becomes pending too.
+ *
  * A denied invalidation never stays pending. Only an operator can change the user's permissions, so it would make this
  * process bypass the cache indefinitely. For a tag on Nuthatch, that would affect all reads.
  */
@@ -45,7 +47,9 @@ import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
 import type { LocalState } from '../load/local-state.js';
 import type { Reporter } from '../observe/reporter.js';
 import { MAX_TIMER_MS, type ResolvedLoadOptions } from '../options/call-options.js';
+import { pauseUntil } from '../pause-until.js';
 import { BatchedKeys } from './batched-keys.js';
+import { reportLostOnClose } from './lost-invalidations.js';
 import type { RegionSet } from './region-set.js';
 import { batchOf, RetryPump, type RetryTarget } from './retry-pump.js';
 import { ALL_NODES, type InvalidationAttempt } from './retry-queue.pure.js';
@@ -62,6 +66,10 @@ const FIRST_PAUSE_MS = 50;
 const MAX_PAUSE_MS = 1_000;
 const MAX_ATTEMPTS_AT_ONCE = 128;
 const MAX_IN_FLIGHT = 10_000;
+/** Each key of a `deleteMany` or a `setMany` that fails takes a record, and a call with 100,000 keys must fit. */
+const QUEUE = { maxKeys: 120_000, maxBytes: 48 * 2 ** 20, maxBatchBytes: 4 * 2 ** 20, maxPauseMs: MAX_PAUSE_MS };
+/** While more than MAX_IN_FLIGHT keys keep failing, this pause between the rounds limits the CPU time that their retries take. */
+const THROTTLE_MS = 10;
 /**
  * In a cluster, a node counts as down only after it has been failing for this long, so that callers can wait for a failover.
  * With the default write lease, the failover of a partitioned primary takes about 2 s.
@@ -96,8 +104,6 @@ export interface InvalidationRequest {
   readonly staysInRegion?: boolean;
   /** See `Change.isLate`. */
   readonly isLate?: boolean;
-  /** True in a further round of a call in flight. It is sent even while the cache is closing, because `close` waits for that call. */
-  readonly isRepeated?: boolean;
 }
 
 /** Describes why the first attempt to send an invalidation failed. */
@@ -125,10 +131,9 @@ export class Invalidator {
   readonly #outages = new Outages();
   /** Maps the name of each key, tag or batch to the callbacks of the calls that are waiting for the server to acknowledge it. */
   readonly #waiting = new Map<string, Set<(error?: ClientError) => void>>();
-  /**
-   * With `allowPending`, a call can resolve before its invalidation is acknowledged. This tracks those invalidations.
-   */
-  readonly #backgroundWaits = new OngoingWork();
+  /** The calls that are waiting for a retry. With `allowPending`, they have already resolved. */
+  readonly #waits = new OngoingWork();
+  #hasRetryFailed = false;
   #isClosed = false;
 
   constructor(options: InvalidatorOptions) {
@@ -141,7 +146,7 @@ export class Invalidator {
     this.#time = options.time;
     this.#prefix = options.prefix;
     this.#waitMs = options.waitMs;
-    this.#pump = new RetryPump(this.#target, { ...options, queue: { maxPauseMs: MAX_PAUSE_MS } });
+    this.#pump = new RetryPump(this.#target, { ...options, queue: QUEUE });
     options.dispatcher.unwrittenKeys.add(this.#batched.unwritten);
     this.#unacknowledged = new UnacknowledgedInvalidations(options.dispatcher);
   }
@@ -188,7 +193,7 @@ export class Invalidator {
    */
   invalidate(request: InvalidationRequest, earlier?: readonly Promise<unknown>[]): Promise<boolean> {
     const { name, key, kind } = request;
-    if (this.#isClosed && !request.isRepeated) {
+    if (this.#isClosed) {
       const error = new ClientError('CLOSED', 'The cache is closed, so the invalidation was not sent.');
       this.#reporter.rejection(kind, key, error);
       return Promise.reject(error);
@@ -262,8 +267,8 @@ export class Invalidator {
       const mayResolve = allowPending && failure.isRetried;
       if (mayResolve) this.#reporter.events.emit('invalidationPending', { key });
       const acknowledged = this.#waitForAcknowledgement(request, sentMs + this.#waitMs, failure);
-      if (mayResolve) void this.#backgroundWaits.add(acknowledged);
-      else await acknowledged;
+      void this.#waits.add(acknowledged);
+      if (!mayResolve) await acknowledged;
       return true;
     } finally {
       this.#end(name, entry);
@@ -298,7 +303,7 @@ export class Invalidator {
       const failure = { cause: undefined, isRetried: true };
       if (allowPending && !this.#isClosed) {
         const acknowledged = this.#waitForAcknowledgement(request, nowMs + this.#waitMs, failure, failed[0]);
-        this.#backgroundWaits.add(acknowledged).catch(() => {});
+        this.#waits.add(acknowledged).catch(() => {});
       }
     }
     for (const key of unwritten) this.#local.forget(key);
@@ -344,14 +349,24 @@ export class Invalidator {
         return await sendClear(this.#dispatcher.engine, this.#barriers, prefix, pageMs);
       } catch (error) {
         this.#reporter.rejection('clear', undefined, error);
-        const isOver = time.now() + pauseMs > endMs || this.#isClosed;
-        if (isOver || refusesClient(error) || isDenied(error) || canNeverSucceed(error)) throw error;
+        if (this.#isClosed || isDenied(error) || canNeverSucceed(error)) throw error;
+        if (time.now() + pauseMs > endMs || refusesClient(error)) {
+          this.retryClear(prefix);
+          throw error;
+        }
       } finally {
         // The server does not notify a client of its own deletes, and it stops tracking the keys that were deleted.
         this.#local.forgetAll();
       }
       await pause(time, pauseMs);
     }
+  }
+
+  /** Keeps the deletion of a prefix pending after its call has given up. This is public so that a mutant can override it. */
+  retryClear(prefix: string): void {
+    this.#pump.queue.addClear(ALL_NODES, prefix, this.#time.now());
+    this.#pump.schedule();
+    this.#reporter.events.emit('invalidationPending', { key: `${this.#reporter.keyOf(prefix)}*` });
   }
 
   /** Called when a node has become reachable. Retries the node's pending invalidations immediately. */
@@ -361,17 +376,23 @@ export class Invalidator {
     this.#pump.schedule();
   }
 
-  /**
-   * Waits for the invalidations that were started with `allowPending`. Resolves when each of them has been acknowledged
-   * or has reached `invalidationDeadline`.
-   */
+  /** Resolves when each call that is waiting for a retry has been acknowledged, or has reached `invalidationDeadline`. */
   settled(): Promise<void> {
-    return this.#backgroundWaits.settled();
+    return this.#waits.settled();
   }
 
+  /** Resolves when nothing is pending any more, or at `endMs`. */
+  async drain(endMs: number): Promise<void> {
+    // A write in flight becomes a pending invalidation if it fails.
+    await this.#dispatcher.settled();
+    await pauseUntil(this.#time, () => this.count === 0, endMs);
+  }
+
+  /** Stops retrying, and reports the pending invalidations as lost. */
   close(): void {
     this.#isClosed = true;
     this.#pump.close();
+    reportLostOnClose(this.#reporter, this.#dispatcher.engine.description, [...this.#pump.queue.records()]);
     const error = new ClientError('CLOSED', CLOSED_WHILE_PENDING, { mayHaveRun: true });
     for (const waiting of this.#waiting.values()) for (const onDone of waiting) onDone(error);
     this.#waiting.clear();
@@ -442,10 +463,14 @@ export class Invalidator {
   readonly #target: RetryTarget = {
     engine: () => this.#dispatcher.engine,
     inTurn: (name, command) => this.#dispatcher.retry(name, command),
-    pace: (inFlight) => ({ room: Math.min(MAX_ATTEMPTS_AT_ONCE, MAX_IN_FLIGHT - inFlight), delayMs: 0 }),
+    pace: (inFlight) => ({
+      room: Math.min(MAX_ATTEMPTS_AT_ONCE, MAX_IN_FLIGHT - inFlight),
+      delayMs: this.#hasRetryFailed && this.count > MAX_IN_FLIGHT ? THROTTLE_MS : 0,
+    }),
     spares: (name) => !this.#batched.unwritten.has(name),
     onReply: (attempt, refusal) => {
       const { scope, name } = attempt;
+      this.#hasRetryFailed = false;
       if (isDenied(refusal)) this.#reportDeniedRetry(attempt, refusal);
       if (scope !== 'key')
         return this.#local.forgetWhere((other) => isTagName(name) || other.startsWith(name));
@@ -455,6 +480,7 @@ export class Invalidator {
     },
     // The `cacheError` event was already emitted when the first attempt failed.
     onFailure: ({ scope, name, sentMs }, error) => {
+      this.#hasRetryFailed = true;
       if (scope === 'key') this.#recordFailure(this.#nodeOf(name), sentMs, error);
       else this.#outages.allFailed(this.#time.now());
     },
@@ -464,7 +490,7 @@ export class Invalidator {
       if (scope === 'batch') this.#batched.delete(name);
       const names =
         scope === 'prefix' ? [...this.#waiting.keys()].filter((key) => key.startsWith(name)) : [name];
-      this.#settleWaiting(names, refusal);
+      this.#settleWaiting(scope === 'clear' ? [] : names, refusal);
       // The batches have been waiting for these keys.
       if (scope !== 'batch' && refusal === undefined && queue.keys + queue.prefixes === 0)
         this.retryNow(ALL_NODES);

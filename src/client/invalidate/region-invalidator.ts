@@ -26,19 +26,18 @@ import {
   type InvalidationKind,
   isDenied,
   jsonSerializer,
-  pause,
   ReplyFailure,
   silentListener,
   type TimeSource,
   UnreachableNodes,
   warnOnce,
 } from '../../engines/index.js';
-import { keyOf } from '../keys/key-names.js';
 import type { RegionStats } from '../observe/component-stats.pure.js';
 import type { Events } from '../observe/events.js';
 import { behaviorDefaults } from '../options/cache-options.js';
+import { pauseUntil } from '../pause-until.js';
+import { emitLost, type Named, namesIn, reportLostOnClose } from './lost-invalidations.js';
 import { batchOf, RetryPump, type RetryTarget } from './retry-pump.js';
-import type { PendingInvalidation } from './retry-queue.pure.js';
 import { ATTEMPT_MS } from './send-invalidation.js';
 
 /** This is enough for a one-minute outage of the region at 800 invalidations per second. */
@@ -56,7 +55,6 @@ const MAX_IN_FLIGHT = 1_000;
 /** While the region is failing, attempts are throttled to TRIALS attempts every TRIAL_MS. */
 const TRIALS = 10;
 const TRIAL_MS = 100;
-const POLL_MS = 20;
 /** A region has a single URL, so all of its invalidations share one retry queue (see `Engine.homeOf`). */
 const HOME = 0;
 
@@ -75,7 +73,7 @@ export interface RegionOptions {
   readonly events: Events;
   readonly time: TimeSource;
   readonly random: RandomSource;
-  /** The maximum time that `settled` and `close` wait. */
+  /** The `invalidationDeadline` option of the cache. */
   readonly waitMs: number;
   /** Returns the longest lifetime of any value that this cache has stored. */
   readonly longestMs: () => number;
@@ -87,6 +85,7 @@ export class Region {
   readonly #pump: RetryPump;
   readonly #source: EngineSource;
   readonly #barriers: Barriers;
+  readonly #databaseLagMs: number;
   readonly #unreachable = new UnreachableNodes();
   #isFailing = false;
   #isClosed = false;
@@ -94,6 +93,7 @@ export class Region {
   constructor({ name, startEngine, databaseLagMs }: RegionStorage, options: RegionOptions) {
     this.name = name;
     this.#options = options;
+    this.#databaseLagMs = databaseLagMs;
     const onReachability = (problem: Error | undefined, _home: number, node?: string): void => {
       this.#reportReachability(problem, node);
       if (problem === undefined) this.#retryNow();
@@ -161,18 +161,26 @@ export class Region {
       for (const { addedMs } of this.#pump.queue.records()) if (addedMs <= startMs) return false;
       return true;
     };
-    while (!isDone() && time.now() < startMs + waitMs) await pause(time, POLL_MS);
+    await pauseUntil(time, isDone, startMs + waitMs);
   }
 
-  /** Waits as `settled` does, closes the connection, and reports the remaining invalidations as lost. */
-  async close(): Promise<void> {
-    await this.settled();
+  /**
+   * Waits until nothing is pending or `endMs` has come, closes the connection, and reports what is left as lost. If only second
+   * invalidations are left by then, it also waits for those, but for no more than another `waitMs`.
+   */
+  async close(endMs = this.#options.time.now() + this.#options.waitMs): Promise<void> {
+    const { time, waitMs } = this.#options;
+    const isEmpty = (): boolean => this.#pump.queue.isEmpty;
+    // The next retry can be further away than `endMs`.
+    if (this.#isFailing) this.#retryNow();
+    await pauseUntil(time, isEmpty, endMs);
+    if (this.stats().pendingInvalidations === 0)
+      await pauseUntil(time, isEmpty, endMs + Math.min(this.#databaseLagMs + ATTEMPT_MS, waitMs));
     await this.#barriers.settled();
     this.#isClosed = true;
     this.#pump.close();
     this.#source.close();
-    const left = [...this.#pump.queue.records()];
-    if (left.length > 0) this.#reportLost(left);
+    this.#reportLost([...this.#pump.queue.records()]);
   }
 
   readonly #target: RetryTarget = {
@@ -196,10 +204,8 @@ export class Region {
     },
     onDone: (attempt, refusal) => {
       if (!isDenied(refusal)) return;
-      const { events } = this.#options;
-      this.#reportLost([attempt]);
-      if (!events.isListened('regionReachable') && !events.isListened('invalidationsLost'))
-        this.#warn(refusal);
+      const isHeard = emitLost(this.#options, this.name, [attempt]);
+      if (!isHeard && !this.#options.events.isListened('regionReachable')) this.#warn(refusal);
     },
   };
 
@@ -229,20 +235,6 @@ export class Region {
   };
 
   #reportLost(lost: readonly Named[]): void {
-    const toKey = (name: string): string => keyOf(this.#options, name);
-    const { keys, prefixes } = namesIn(lost);
-    const event = { region: this.name, keys: keys.map(toKey), prefixes: prefixes.map(toKey) };
-    this.#options.events.emit('invalidationsLost', event);
+    reportLostOnClose(this.#options, this.name, lost);
   }
-}
-
-type Named = Pick<PendingInvalidation, 'scope' | 'name' | 'batch'>;
-
-/** A key is listed once, even if several batches have it. */
-function namesIn(records: readonly Named[]): { keys: string[]; prefixes: string[] } {
-  const keys = records.flatMap(({ scope, name, batch }) =>
-    scope === 'key' ? name : [...(batch?.keys ?? [])],
-  );
-  const prefixes = records.filter(({ scope }) => scope === 'prefix' || scope === 'clear');
-  return { keys: [...new Set(keys)], prefixes: prefixes.map(({ name }) => name) };
 }

@@ -35,8 +35,8 @@ export class RegionSet {
     await Promise.all(this.#regions.map((region) => region.settled()));
   }
 
-  async close(): Promise<void> {
-    await Promise.all(this.#regions.map((region) => region.close()));
+  async close(endMs: number): Promise<void> {
+    await Promise.all(this.#regions.map((region) => region.close(endMs)));
   }
 }
 

@@ -71,6 +71,8 @@ export interface RetryQueueOptions {
   readonly maxKeys: number;
   /** The memory limit for keys, and again for batches. Each key counts as two bytes per character plus `RECORD_BYTES`. */
   readonly maxBytes: number;
+  /** A different memory limit for batches. */
+  readonly maxBatchBytes?: number;
   /** The maximum number of prefixes per node. The scopes 'prefix' and 'clear' are counted separately. */
   readonly maxPrefixes: number;
   /** The delay before the first retry. It doubles with each attempt, and jitter shortens it by up to half. */
@@ -102,7 +104,7 @@ export const retryQueueDefaults: RetryQueueOptions = Object.freeze({
 });
 
 /**
- * The node number that is used for tags, because values with a tag can be on any node. pending-tags.pure.ts decides
+ * The node number that is used for tags and for `clear`, because their values can be on any node. pending-tags.pure.ts decides
  * which reads must bypass the cache because of a tag. However, if tags did not fit into the queue and were replaced by
  * a prefix, `isPending` returns true for every key.
  */
@@ -176,7 +178,8 @@ export class RetryQueue {
   /** Returns true if the key has a record of its own, or a prefix covers it. Batches do not count. */
   isPending(node: number, key: string): boolean {
     if (this.isEmpty) return false;
-    if (this.#nodes.get(ALL_NODES)?.prefixes.length) return true;
+    const covers = ({ scope, name }: QueueRecord): boolean => scope === 'prefix' || key.startsWith(name);
+    if (this.#nodes.get(ALL_NODES)?.prefixes.some(covers)) return true;
     const nodeRecords = this.#nodes.get(node);
     if (nodeRecords === undefined) return false;
     return nodeRecords.keys.has(key) || nodeRecords.prefixes.some((prefix) => key.startsWith(prefix.name));
@@ -223,7 +226,8 @@ export class RetryQueue {
    * @returns The name of the batch that now has the keys, or undefined if there is none.
    */
   addBatch(node: number, batch: Batch, nowMs: number): string | undefined {
-    const { isUnsent, maxBytes, unscannedPrefixMs } = this.#options;
+    const { isUnsent, unscannedPrefixMs } = this.#options;
+    const maxBytes = this.#options.maxBatchBytes ?? this.#options.maxBytes;
     if (this.#batches.has(batch.name)) return this.#putBatch(node, batch, 0, nowMs);
     const keys = [...batch.keys];
     const prefix = unscannedPrefixMs === undefined ? commonPrefix(keys) : undefined;

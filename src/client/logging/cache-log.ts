@@ -29,12 +29,9 @@ export class CacheLog {
   }
 
   /** Writes the last messages, once the cache has been closed. */
-  close(pendingInvalidations: number): void {
+  close(): void {
     this.#stopLoggingWarnings();
     this.#log.flush();
-    if (pendingInvalidations === 0) return;
-    const text = `The cache was closed with pending invalidations, which are now lost (${pendingInvalidations} in all). Stale values may be read until they expire.`;
-    this.#log.add('closed', 'error', () => text);
   }
 }
 

@@ -93,12 +93,12 @@ export interface CacheEvents {
     readonly problem: Error | undefined;
   };
   /**
-   * Emitted when this cache is closed before a cache in `alsoInvalidate` has acknowledged all invalidations, or when
-   * the ACL of that cache's server denies one. The other cache may return stale values for these keys until they expire.
+   * Emitted when `close` gives up waiting for a server to acknowledge all invalidations, or when the ACL of a cache in
+   * `alsoInvalidate` denies one. That server may return stale values for these keys until they expire.
    * A tag appears in `keys` as `\0tag:NAME`.
    */
   invalidationsLost: {
-    /** The URL of the other cache, without its password. */
+    /** The address of this cache's own server, or the URL of a cache in `alsoInvalidate` without its password. */
     readonly region: string;
     /** The keys that were not invalidated. */
     readonly keys: readonly string[];

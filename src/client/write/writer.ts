@@ -210,9 +210,9 @@ export class Writer {
     const names = (): string[] => validNames(prefix, keys);
     const unwritten = new Set<string>();
     const failed = new Set<string>();
-    const remove = (name: string, isRepeated: boolean): Promise<boolean> => {
+    const remove = (name: string): Promise<boolean> => {
       const key = this.#reporter.keyOf(name);
-      const request = { name, key, kind: 'delete', allowPending, staysInRegion: true, isRepeated } as const;
+      const request = { name, key, kind: 'delete', allowPending, staysInRegion: true } as const;
       unwritten.add(name);
       return this.#invalidator.invalidate(request).catch((error) => {
         if (error instanceof InvalidationPending) failed.add(name);
@@ -224,7 +224,7 @@ export class Writer {
       this.#deleteEach(prefix, keys, (name) => {
         if (isRepeated && !unwritten.has(name)) return Promise.resolve(false);
         cover(name);
-        return remove(name, isRepeated);
+        return remove(name);
       }).finally(() => {
         if (!allowPending || this.#invalidator.count === 0) return;
         for (const name of names()) if (this.#invalidator.isRetried(name)) failed.add(name);
