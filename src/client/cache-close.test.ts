@@ -12,6 +12,7 @@ import {
 } from '../engines/drivers/engine.js';
 import { MemoryDriver } from '../engines/drivers/memory/memory-driver.js';
 import { ClientError } from '../engines/errors/errors.js';
+import { warningsOf } from '../engines/errors/warnings.testkit.js';
 import { fixedSource } from '../engines/routing/engine-source.js';
 import { jsonSerializer } from '../engines/values/serializer.js';
 import { Cache } from './cache.js';
@@ -241,6 +242,36 @@ test('a load lease that is granted during close is released before the connectio
   assert.deepEqual(steps, ['load', 'released', 'closed']);
   await world.pass(1_000);
   assert.equal(loaded.value, 1);
+});
+
+test('close warns before it resolves if it has given up an invalidation, and so does that of a part', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache({ allowPending: true });
+  world.failure = new ClientError('NOT_CONNECTED', 'no node');
+  await cache.delete('k');
+  const pending = await warningsOf('INVALIDATIONS_PENDING', () =>
+    read(world, cache.part('p:').close(), 5_010),
+  );
+  assert.match(String(pending), /1 in all/);
+  let warning: unknown;
+  const onWarning = (emitted: Error): void => void (warning = emitted);
+  const closed = cache.close().then(() => warning);
+  await warningsOf('INVALIDATIONS_LOST', async () => {
+    process.on('warning', onWarning);
+    assert.match(
+      String(await read(world, closed, 5_010).finally(() => process.off('warning', onWarning))),
+      /1 lost/,
+    );
+  });
+});
+
+test('close waits for the second invalidation of a region, although that is due after invalidationDeadline', async () => {
+  const far = new CacheWorld();
+  const regions = [{ ...far.asRegion(), databaseLagMs: 1_500 }];
+  const cache = new CacheWorld(far.time).cache({ invalidationDeadline: '1s' }, far.time, regions);
+  await cache.delete('k');
+  await read(far, cache.close(), 1_600);
+  assert.equal(far.calls.filter((call) => call === 'remove').length, 2);
 });
 
 test('await using closes a cache, but not the parent of a part', async () => {

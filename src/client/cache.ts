@@ -5,6 +5,7 @@
  *   peek, explain                                          load/peek-and-explain.ts
  *   set, delete, expire, writeThrough                      write/writer.ts
  *   increment                                              write/counters.ts
+ *   transaction                                            transactions/transaction.ts
  */
 
 import { type InvalidationKind, processWideSymbol, recognizeProcessWide } from '../engines/index.js';
@@ -12,6 +13,7 @@ import type { ByKey } from './batch/by-key.js';
 import type { CacheCore } from './cache-core.js';
 import { batchKeyOf, escapeName, type Key, nameOf } from './keys/key-names.js';
 import type { LoaderOfMany } from './load/load-batch.js';
+import { Context } from './load/load-context.js';
 import type { LoadContext, Loader } from './load/load-request.js';
 import type { Explanation, Peeked } from './load/peek-and-explain.js';
 import { type Adaptation, Reader } from './load/reader.js';
@@ -41,10 +43,12 @@ import {
   checkKeys,
   checkPartPrefix,
   checkPrefix,
+  checkTransaction,
   checkWrapped,
 } from './options/check-arguments.js';
+import type { Changes } from './transactions/collected-changes.js';
+import { runTransaction, transactionFor } from './transactions/transaction.js';
 import type { Restored } from './values/restored.js';
-import type { Writer } from './write/writer.js';
 
 /**
  * This type also allows a number, because `keys.map(cache.delete, cache)` passes the array index as the second
@@ -615,12 +619,41 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
     write: (() => Promise<T> | T) | ((context: LoadContext<never>) => Promise<T> | T),
     options?: LoadOptions,
   ): Promise<T> {
-    return this.#core.writer.writeThrough(
-      nameOf(this.#prefix, key),
-      String(key),
-      write,
-      this.#resolve(options),
-    );
+    const [name, resolved] = [nameOf(this.#prefix, key), this.#resolve(options)];
+    const transaction = transactionFor(this.#defaults);
+    if (transaction === undefined) return this.#core.writer.writeThrough(name, String(key), write, resolved);
+    // A transaction of its own sends the delete even if `write` outlives the one around it.
+    return runTransaction(this.#core, () => {
+      void this.delete(key, { allowPending: resolved.allowPending });
+      return write(new Context<never>(String(key), undefined, resolved, this.#core.tagRoom));
+    });
+  }
+
+  /**
+   * Runs a function that contains a transaction of your database, including its `COMMIT`. Inside it, every cache of this
+   * process follows these rules:
+   *
+   * - Reads run their loaders, and neither store nor share the results. `get` and `has` still read the cache, but miss the
+   *   values that the transaction has invalidated.
+   * - Invalidations resolve at once. They are sent when the outermost `transaction` ends, also if it throws.
+   * - `set` and `writeThrough` delete their key instead of storing a value. `increment` takes effect at once.
+   *
+   * @param work The function that runs the transaction.
+   * @returns The result of `work`, once the server has acknowledged the invalidations.
+   * @throws The error of `work`.
+   * @throws {InvalidationPending} If `work` has succeeded, but the server has not acknowledged an invalidation.
+   * @throws {ClientError} `CLOSED` if `work` has succeeded, but the cache was closed before that acknowledgement.
+   * @example
+   * await cache.transaction(() =>
+   *   db.transaction(async (tx) => {
+   *     await tx.renameUser(7, 'Ada');
+   *     await cache.delete('user:7');
+   *   }),
+   * );
+   */
+  async transaction<T>(work: () => T | PromiseLike<T>): Promise<T> {
+    checkTransaction(work);
+    return runTransaction(this.#core, work);
   }
 
   /**
@@ -780,7 +813,8 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
   ): Promise<boolean> {
     return this.#change(kind, key, () => {
       if (ofExpire !== undefined) checkHasNoTtl('expire', ofExpire);
-      return this.#core.invalidator.invalidateKey(
+      const collected = transactionFor(this.#defaults)?.changesOf(this.#core);
+      return (collected ?? this.#core.invalidator).invalidateKey(
         nameOf(this.#prefix, key),
         kind,
         this.#resolve(onlyPending(options)),
@@ -796,16 +830,16 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
   ): Promise<void> {
     return this.#change(kind, tag, (writer) => {
       if (ofExpire !== undefined) checkHasNoTtl('expireByTag', ofExpire);
-      return this.#core.withFollowers(writer.invalidateTag(tag, kind, this.#resolve(onlyPending(options))), {
-        tag,
-      });
+      const done = writer.invalidateTag(tag, kind, this.#resolve(onlyPending(options)));
+      return writer === this.#core.writer ? this.#core.withFollowers(done, { tag }) : done;
     });
   }
 
   #clear(prefixOf: () => string): Promise<number> {
     return this.#change('clear', undefined, (writer) => {
       const prefix = prefixOf();
-      return this.#core.withFollowers(writer.clear(prefix), { prefix });
+      const done = writer.clear(prefix);
+      return writer === this.#core.writer ? this.#core.withFollowers(done, { prefix }) : done;
     });
   }
 
@@ -813,10 +847,10 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
    * Runs a write or an invalidation. The application does not have to await the result. If `change` throws, the error
    * becomes a rejection.
    */
-  #change<T>(operation: string, key: Key | undefined, change: (writer: Writer) => Promise<T>): Promise<T> {
+  #change<T>(operation: string, key: Key | undefined, change: (writer: Changes) => Promise<T>): Promise<T> {
     const { reporter, writer } = this.#core;
     try {
-      return reporter.mayGoUnawaited(change(writer));
+      return reporter.mayGoUnawaited(change(transactionFor(this.#defaults)?.changesOf(this.#core) ?? writer));
     } catch (error) {
       const text = batchKeyOf(key);
       reporter.rejection(operation, typeof text === 'string' ? this.#part + text : undefined, error);

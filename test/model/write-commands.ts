@@ -173,6 +173,34 @@ export const writeCommands = {
     },
   ),
 
+  /** transaction-model.ts has the reads, and the other invalidations. */
+  transaction: command(
+    'transaction',
+    { key, how: fc.constantFrom('delete', 'expire', 'set'), isNested: fc.boolean(), fails: fc.boolean() },
+    async (world, { cache, depth, key, how, isNested, fails }) => {
+      const view = world.view(cache, depth, [key]);
+      const failure = new Error('the transaction has failed');
+      let endedAt = 0;
+      const change = (): Promise<unknown> =>
+        how === 'set' ? view.cache.set(keyIn(view, key), 'uncommitted') : view.cache[how](keyIn(view, key));
+      const work = async (): Promise<void> => {
+        await (isNested ? view.cache.transaction(change) : change());
+        endedAt = world.tick();
+        if (fails) throw failure;
+      };
+      const { call, error } = await world.call(view, [key], () => view.cache.transaction(work));
+      if (fails) assert.equal(error, failure);
+      else assertExcused(call, 'transaction', error);
+      const kind = how === 'expire' ? 'expire' : 'delete';
+      const step = model.either(model.invalidates(kind), model.invalidates(world.wasFull ? 'delete' : kind));
+      const text = `transaction with ${how}`;
+      // The delete is sent some ticks after the function has ended, so it has no place in the order of the calls.
+      if (call.isTroubled) recordInvalidation(world, fails ? { ...call, end: LATER } : call, key, text, step);
+      else world.record(key, { ...call, start: endedAt, text, step });
+      world.invalidated.keys.add(key);
+    },
+  ),
+
   part: command('part', { key, tags, storing }, async (world, { cache, key: drawn, tags, storing }) => {
     const parent = world.view(cache, 0);
     const { key, part: first } = inPart(drawn);

@@ -1,7 +1,9 @@
 /** Tests the store by itself. test/adapters/adapters.long.test.ts runs it under Keyv, on every engine. */
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
+import { eventually } from '#test/harness/eventually.js';
 import { freePort } from '#test/harness/ports.js';
+import { CacheWorld } from '../../client/cache-world.testkit.js';
 import { type Cache, type CacheBehavior, createCache } from '../../client/index.js';
 import { warningsOf } from '../../engines/errors/warnings.testkit.js';
 import { createKeyvStore } from './index.js';
@@ -76,13 +78,52 @@ test('disconnect leaves the cache open', async () => {
   assert.equal(cache.isClosed, false);
 });
 
-test('only readThrough refuses a set after a miss and a delete', async () => {
-  for (const readThrough of [false, true]) {
-    const store = createKeyvStore(newCache(), { readThrough });
+test('a set is a plain write after many misses, after its value has expired, and after an earlier delete', async () => {
+  const cache = newCache();
+  const store = createKeyvStore(cache);
+  const keys = Array.from({ length: 20_000 }, (_, i) => String(i));
+  await store.getMany(keys);
+  await store.delete('19999');
+  const results: boolean[] = await store.setMany(keys.map((key) => ({ key, value: key })));
+  assert.deepEqual(
+    keys.filter((_, at) => !results[at]),
+    ['19999'],
+  );
+
+  await store.delete('key');
+  for (const _miss of [1, 2, 3]) await store.get('key');
+  assert.deepEqual([await store.set('key', 1), await store.set('key', 2, 5)], [true, true]);
+  await eventually(async () => (await cache.peek('keyv::key')) === undefined, 'the value has expired');
+  assert.deepEqual([await store.set('key', 3), await store.get('key')], [true, 3]);
+});
+
+test('a set that takes several steps does not overtake a later call', async () => {
+  const cache = newCache();
+  const [store, other] = [createKeyvStore(cache), createKeyvStore(cache)];
+  await store.get('key');
+  await other.set('key', 'other');
+  await Promise.all([store.set('key', 'first'), store.set('key', 'second')]);
+  assert.equal(await store.get('key'), 'second');
+});
+
+test('a set after a miss still deletes the key in other regions', async () => {
+  const far = new CacheWorld();
+  const farStore = createKeyvStore(far.cache());
+  const store = createKeyvStore(new CacheWorld(far.time).cache({}, far.time, [far.asRegion()]));
+  await farStore.set('key', 'old');
+  await store.get('key');
+  await store.set('key', 'new');
+  await far.pass(10);
+  assert.equal(await farStore.get('key'), undefined);
+});
+
+test('a set after a miss and a delete is refused, unless readThrough is false', async () => {
+  for (const readThrough of [undefined, false, true]) {
+    const store = createKeyvStore(newCache(), readThrough === undefined ? {} : { readThrough });
     await store.get('key');
     await store.delete('key');
-    assert.equal(await store.set('key', 'stale'), !readThrough);
-    assert.equal(await store.has('key'), !readThrough);
+    assert.equal(await store.set('key', 'stale'), readThrough === false);
+    assert.equal(await store.has('key'), readThrough === false);
     assert.equal(await store.set('key', 'deliberate'), true);
   }
 });

@@ -6,15 +6,18 @@ import { type Cache, ClientError } from '../../client/index.js';
 import { warnOnce } from '../../engines/index.js';
 import { aBoolean, checkCache, checkOptions } from '../check-options.js';
 import { inChunks } from '../in-chunks.js';
-import { type Entry, lifetime, setEntries } from '../lifetimes.js';
+import type { Entry } from '../lifetimes.js';
+import { isEmpty } from './envelope.js';
+import { GuardedWrites } from './guarded-writes.js';
 import { ReadThrough } from './read-through.js';
 import { SharedStoreDetector } from './shared-store-detector.js';
 
 /** The options of `createKeyvStore`. */
 export interface KeyvStoreOptions {
   /**
-   * If true, a `set` that follows a miss stores nothing if the key has been deleted or written since the miss. Set it if
-   * your code only stores what it has just loaded. In place of cache-manager, prefer `createCacheManager`. Default: `false`.
+   * By default, a `set` that follows a miss stores nothing if the key has been deleted since the miss. With `true`, a write
+   * since the miss refuses it too, and other reads wait briefly for its value. Set that if your code only stores what it has
+   * just loaded. With `false`, every `set` is a plain write, and can store a stale value.
    */
   readonly readThrough?: boolean;
 }
@@ -33,7 +36,7 @@ export interface KeyvStore {
   has(key: string): Promise<boolean>;
   /** Returns for each key whether it has a value. */
   hasMany(keys: string[]): Promise<boolean[]>;
-  /** Stores a value for `ttl` milliseconds. The result is false if `readThrough` has refused the value. */
+  /** Stores a value for `ttl` milliseconds. The result is false if the value is refused as stale. */
   set(key: string, value: unknown, ttl?: number): Promise<boolean>;
   /** Stores several values, and resolves to an array with the result of `set` for each. */
   // biome-ignore lint/suspicious/noExplicitAny: Keyv 5 declares this result as void, but returns it as boolean[].
@@ -81,7 +84,11 @@ class Store implements KeyvStore {
   readonly #cache: Cache;
   readonly #detector = new SharedStoreDetector();
   #namespace: string | undefined;
-  #current!: { readonly part: Cache; readonly readThrough: ReadThrough | undefined };
+  #current!: {
+    readonly part: Cache;
+    readonly guard: GuardedWrites;
+    readonly readThrough: ReadThrough | undefined;
+  };
 
   constructor(cache: Cache, options: KeyvStoreOptions) {
     this.opts = { ...options };
@@ -105,12 +112,21 @@ class Store implements KeyvStore {
     const escaped = String(namespace ?? '').replace(/[%:]/g, encodeURIComponent);
     this.#namespace = namespace;
     const part = this.#cache.part(`keyv:${escaped}:`, partOptions);
-    this.#current = { part, readThrough: this.opts.readThrough ? new ReadThrough(part) : undefined };
+    const { readThrough } = this.opts;
+    const isMiss = (value: unknown): boolean =>
+      readThrough === undefined && (value === undefined || isEmpty(value));
+    const guard = new GuardedWrites(this.#cache, part, isMiss);
+    this.#current = { part, guard, readThrough: readThrough ? new ReadThrough(part) : undefined };
   }
 
   get #part(): Cache {
     this.#detector.check();
     return this.#current.part;
+  }
+
+  get #guard(): GuardedWrites {
+    this.#detector.check();
+    return this.#current.guard;
   }
 
   get #readThrough(): ReadThrough | undefined {
@@ -119,15 +135,16 @@ class Store implements KeyvStore {
   }
 
   get<T>(key: string): Promise<T | undefined> {
-    return (this.#readThrough?.get(key) ?? this.#part.get(key)) as Promise<T | undefined>;
+    return (this.#readThrough?.get(key) ?? this.#guard.get(key)) as Promise<T | undefined>;
   }
 
   getMany<T>(keys: string[]): Promise<(T | undefined)[]> {
-    return this.#readThrough ? inChunks(keys, (key) => this.get<T>(key)) : this.#part.getMany<T>(keys);
+    if (this.#readThrough) return inChunks(keys, (key) => this.get<T>(key));
+    return this.#guard.getMany(keys) as Promise<(T | undefined)[]>;
   }
 
   async has(key: string): Promise<boolean> {
-    return this.#readThrough ? (await this.#readThrough.get(key)) !== undefined : this.#part.has(key);
+    return (await this.get(key)) !== undefined;
   }
 
   hasMany(keys: string[]): Promise<boolean[]> {
@@ -135,26 +152,29 @@ class Store implements KeyvStore {
   }
 
   set(key: string, value: unknown, ttl?: number): Promise<boolean> {
-    if (this.#readThrough) return this.#readThrough.set(key, value, ttl).catch(warnOfMistake);
-    return this.#part.set(key, value, lifetime(ttl)).then(() => true, warnOfMistake);
+    return (this.#readThrough ?? this.#guard).set(key, value, ttl).catch(warnOfMistake);
   }
 
   async setMany(entries: Entry[]): Promise<boolean[]> {
     if (this.#readThrough) return inChunks(entries, ({ key, value, ttl }) => this.set(key, value, ttl));
-    await setEntries(this.#part, entries).catch(warnOfMistake);
-    return entries.map(() => true);
+    return this.#guard.setMany(entries).catch(warnOfMistake);
   }
 
   delete(key: string): Promise<boolean> {
-    return this.#part.delete(key).catch((error) => warnOfLostDelete('delete', error));
+    return this.#delete('delete', [key], (part) => part.delete(key));
   }
 
   async deleteMany(keys: string[]): Promise<boolean> {
-    return (await this.#part.deleteMany(keys).catch((error) => warnOfLostDelete('deleteMany', error))) > 0;
+    return (await this.#delete('deleteMany', keys, (part) => part.deleteMany(keys))) > 0;
   }
 
   async clear(): Promise<void> {
-    await this.#part.clear().catch((error) => warnOfLostDelete('clear', error));
+    await this.#delete('clear', undefined, (part) => part.clear());
+  }
+
+  #delete<T>(method: string, keys: string[] | undefined, remove: (part: Cache) => Promise<T>): Promise<T> {
+    const part = this.#part;
+    return this.#guard.deleting(keys, () => remove(part)).catch((error) => warnOfLostDelete(method, error));
   }
 
   disconnect(): Promise<void> {

@@ -88,6 +88,10 @@ export class OutstandingMisses<T extends object> {
     return this.#keys.size;
   }
 
+  has(key: string): boolean {
+    return this.#keys.has(key);
+  }
+
   /** Records a miss. Call it before the miss is reported. */
   add(key: string, ticket: T, nowMs: number): void {
     if (this.#keys.size >= this.#maxKeys || nowMs >= this.#nextSweepMs) this.#sweep(nowMs);

@@ -8,7 +8,8 @@ import { AdapterApi } from '../../client/adapter-api.js';
 import type { Cache, Duration, Loader, Restored } from '../../client/index.js';
 import { wrapUnwatched } from '../../engines/index.js';
 import { checkCache, checkOptions, type OptionRule } from '../check-options.js';
-import { type Entry, lifetime, milliseconds, setEntries } from '../lifetimes.js';
+import { GuardedWrites } from '../keyv/guarded-writes.js';
+import { type Entry, lifetime, milliseconds } from '../lifetimes.js';
 import { restoreBuffers } from '../restore-buffers.js';
 import { Refresher } from './refresher.js';
 
@@ -104,6 +105,7 @@ export class CacheManager {
   readonly stores: never[] = [];
   readonly #cache: Cache;
   readonly #sets: Cache;
+  readonly #guard: GuardedWrites;
   readonly #api: AdapterApi;
   readonly #events = new EventEmitter();
   readonly #id = randomUUID();
@@ -115,6 +117,8 @@ export class CacheManager {
     // In cache-manager, a `ttl` is exact, and a `set` does not fail while the server is unreachable.
     this.#cache = cache.part(PREFIX, { jitter: 0, errorTtl });
     this.#sets = cache.part(PREFIX, { jitter: 0, allowPending: true });
+    // `CacheInterceptor` takes null for a miss too.
+    this.#guard = new GuardedWrites(cache, this.#sets, (value) => value === undefined || value === null);
     this.#api = new AdapterApi(cache);
     this.#refresher = new Refresher(this.#cache, (data) =>
       this.#events.emit('refresh', { ...data, value: restoreBuffers(data.value) }),
@@ -125,12 +129,15 @@ export class CacheManager {
 
   /** Returns the value of a key, or `undefined` if there is none or the server is unreachable. */
   get<T>(key: string): Promise<Restored<T> | undefined> {
-    return this.#report(this.#cache.get<T>(key).then(restoreBuffers), 'get', (value) => ({ key, value }));
+    const read = this.#guard.get(key) as Promise<Restored<T> | undefined>;
+    return this.#report(read.then(restoreBuffers), 'get', (value) => ({ key, value }));
   }
 
   /** Returns the values in the order of `keys`. */
   mget<T>(keys: string[]): Promise<(Restored<T> | undefined)[]> {
-    const read = this.#cache.getMany<T>(keys).then((values) => values.map(restoreBuffers));
+    const read = this.#guard
+      .getMany(keys)
+      .then((values) => values.map(restoreBuffers) as (Restored<T> | undefined)[]);
     return this.#report(read, 'mget', (values) => ({ keys, values }));
   }
 
@@ -141,9 +148,12 @@ export class CacheManager {
     return Date.now() + Math.round(entry.ms);
   }
 
-  /** Stores a value and returns it. If the value is `undefined`, the key is deleted. */
+  /**
+   * Stores a value and returns it. If the value is `undefined`, the key is deleted. If the call follows a miss of `get`, and the
+   * key has been deleted since, nothing is stored.
+   */
   set<T>(key: string, value: T, ttl?: number): Promise<T> {
-    const write = value === undefined ? this.#sets.delete(key) : this.#sets.set(key, value, lifetime(ttl));
+    const write = value === undefined ? this.#guard.setNothing([key]) : this.#guard.set(key, value, ttl);
     return this.#write(write, value, 'set', () => ({ key, value }));
   }
 
@@ -152,23 +162,38 @@ export class CacheManager {
     const lastEntries = [...new Map(list.map((entry) => [entry.key, entry])).values()];
     const absent = lastEntries.filter(({ value }) => value === undefined).map(({ key }) => key);
     const present: Entry[] = lastEntries.filter(({ value }) => value !== undefined);
-    const writes = Promise.all([setEntries(this.#sets, present), this.#sets.deleteMany(absent)]);
+    const writes = Promise.all([this.#guard.setMany(present), this.#guard.setNothing(absent)]);
     return this.#write(writes, list, 'mset', () => ({ list }));
   }
 
   /** Deletes a key, and returns true. Like `cache.delete`, it rejects if the server does not acknowledge the delete. */
   del(key: string): Promise<boolean> {
-    return this.#write(this.#cache.delete(key), true, 'del', () => ({ key }));
+    return this.#write(
+      this.#guard.deleting([key], () => this.#cache.delete(key)),
+      true,
+      'del',
+      () => ({ key }),
+    );
   }
 
   /** Deletes several keys, as `del` does for one key. */
   mdel(keys: string[]): Promise<boolean> {
-    return this.#write(this.#cache.deleteMany(keys), true, 'mdel', () => ({ keys }));
+    return this.#write(
+      this.#guard.deleting(keys, () => this.#cache.deleteMany(keys)),
+      true,
+      'mdel',
+      () => ({ keys }),
+    );
   }
 
   /** Deletes all keys of the cache manager, and no other keys of the cache. */
   clear(): Promise<boolean> {
-    return this.#write(this.#cache.clear(), true, 'clear', () => undefined);
+    return this.#write(
+      this.#guard.deleting(undefined, () => this.#cache.clear()),
+      true,
+      'clear',
+      () => undefined,
+    );
   }
 
   /**

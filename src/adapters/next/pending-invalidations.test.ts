@@ -8,7 +8,7 @@ import { PendingInvalidations } from './pending-invalidations.js';
 import type { TagRecords } from './tag-records.js';
 
 function invalidationsWith(t: TestContext, invalidate: TagRecords['invalidate']): PendingInvalidations {
-  const cache = createCache({ memory: { maxBytes: '1mb' } });
+  const cache = createCache({ memory: { maxBytes: '1mb' }, invalidationDeadline: '50ms' });
   t.onTestFinished(() => cache.close());
   return new PendingInvalidations(new AdapterApi(cache), { invalidate } as TagRecords);
 }
@@ -27,6 +27,22 @@ test('a call waits for the first attempt that begins after it, and for no later 
   acknowledge[1]();
   await nextTurn();
   assert.deepEqual([ended, invalidations.affects(['red'])], [['first', 'second', 'third'], false]);
+});
+
+test('close waits for a retry, and a transaction defers the first attempt', async () => {
+  const cache = createCache({ memory: { maxBytes: '1mb' } });
+  let attempts = 0;
+  const invalidate = async (): Promise<void> => {
+    if (++attempts === 1) throw new ClientError('DEADLINE', 'Too late.');
+  };
+  const invalidations = new PendingInvalidations(new AdapterApi(cache), { invalidate } as never);
+  await cache.transaction(async () => {
+    await invalidations.add('red', 0);
+    assert.equal(attempts, 0);
+  });
+  assert.equal(attempts, 1);
+  await cache.close();
+  assert.equal(attempts, 2);
 });
 
 test('an invalidation that the server refuses causes a warning, but an outage does not', async (t) => {

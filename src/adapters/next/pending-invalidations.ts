@@ -45,6 +45,7 @@ export class PendingInvalidations {
    * later calls, because those may never end for a tag that changes all the time.
    */
   add(tag: string, staleMs: number): Promise<void> {
+    if (this.#api.defersUntilCommit(() => this.add(tag, staleMs))) return Promise.resolve();
     let pending = this.#pending.get(tag);
     if (pending === undefined && this.#pending.size >= MAX_PENDING && tag !== EVERYTHING)
       return this.add(EVERYTHING, 0);

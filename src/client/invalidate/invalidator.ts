@@ -67,7 +67,12 @@ const MAX_PAUSE_MS = 1_000;
 const MAX_ATTEMPTS_AT_ONCE = 128;
 const MAX_IN_FLIGHT = 10_000;
 /** Each key of a `deleteMany` or a `setMany` that fails takes a record, and a call with 100,000 keys must fit. */
-const QUEUE = { maxKeys: 120_000, maxBytes: 48 * 2 ** 20, maxBatchBytes: 4 * 2 ** 20, maxPauseMs: MAX_PAUSE_MS };
+const QUEUE = {
+  maxKeys: 120_000,
+  maxBytes: 48 * 2 ** 20,
+  maxBatchBytes: 4 * 2 ** 20,
+  maxPauseMs: MAX_PAUSE_MS,
+};
 /** While more than MAX_IN_FLIGHT keys keep failing, this pause between the rounds limits the CPU time that their retries take. */
 const THROTTLE_MS = 10;
 /**
@@ -273,6 +278,11 @@ export class Invalidator {
     } finally {
       this.#end(name, entry);
     }
+  }
+
+  /** Deletes a key in the other regions only. */
+  forwardKey(name: string): void {
+    this.#regions?.invalidate(name, 'delete');
   }
 
   /** Forwards a `deleteMany` to the other regions. `names` is a function because most caches have none. */

@@ -88,6 +88,7 @@ export class Region {
   readonly #databaseLagMs: number;
   readonly #unreachable = new UnreachableNodes();
   #isFailing = false;
+  #hurriedMs = Number.NEGATIVE_INFINITY;
   #isClosed = false;
 
   constructor({ name, startEngine, databaseLagMs }: RegionStorage, options: RegionOptions) {
@@ -161,7 +162,7 @@ export class Region {
       for (const { addedMs } of this.#pump.queue.records()) if (addedMs <= startMs) return false;
       return true;
     };
-    await pauseUntil(time, isDone, startMs + waitMs);
+    await this.#waitUntil(isDone, startMs + waitMs);
   }
 
   /**
@@ -169,13 +170,11 @@ export class Region {
    * invalidations are left by then, it also waits for those, but for no more than another `waitMs`.
    */
   async close(endMs = this.#options.time.now() + this.#options.waitMs): Promise<void> {
-    const { time, waitMs } = this.#options;
+    const { waitMs } = this.#options;
     const isEmpty = (): boolean => this.#pump.queue.isEmpty;
-    // The next retry can be further away than `endMs`.
-    if (this.#isFailing) this.#retryNow();
-    await pauseUntil(time, isEmpty, endMs);
+    await this.#waitUntil(isEmpty, endMs);
     if (this.stats().pendingInvalidations === 0)
-      await pauseUntil(time, isEmpty, endMs + Math.min(this.#databaseLagMs + ATTEMPT_MS, waitMs));
+      await this.#waitUntil(isEmpty, endMs + Math.min(this.#databaseLagMs + ATTEMPT_MS, waitMs));
     await this.#barriers.settled();
     this.#isClosed = true;
     this.#pump.close();
@@ -208,6 +207,20 @@ export class Region {
       if (!isHeard && !this.#options.events.isListened('regionReachable')) this.#warn(refusal);
     },
   };
+
+  /** The pause before the next retry can be longer than this wait, so a failing region is retried every ATTEMPT_MS meanwhile. */
+  #waitUntil(isDone: () => boolean, endMs: number): Promise<void> {
+    const { time } = this.#options;
+    const hurryAndCheck = (): boolean => {
+      if (this.#isFailing && time.now() >= this.#hurriedMs + ATTEMPT_MS) {
+        this.#hurriedMs = time.now();
+        this.#pump.queue.retryNow(HOME, this.#hurriedMs);
+        this.#pump.schedule();
+      }
+      return isDone();
+    };
+    return pauseUntil(time, hurryAndCheck, endMs);
+  }
 
   #retryNow(): void {
     this.#isFailing = false;

@@ -43,6 +43,9 @@ const permits = processWide('permits', () => new AsyncLocalStorage<LoadPermit>()
 /** The number of loaders that are running in this process. */
 export const runningLoaders = processWide('runningLoaders', () => ({ count: 0 }));
 
+/** The number of running loaders and open transactions. While it is 0, a read need not look at its async context. */
+export const openContexts = processWide('openContexts', () => ({ count: 0 }));
+
 /** Returns the permit of the current loader, or undefined if the calling code is not running inside a loader. */
 export function currentPermit(): LoadPermit | undefined {
   return runningLoaders.count === 0 ? undefined : permits.getStore();
@@ -80,6 +83,7 @@ export class LoadPermit {
     this.#time = time;
     this.#holders = holders;
     runningLoaders.count++;
+    openContexts.count++;
   }
 
   addLoad(load: AdmittedLoad): void {
@@ -138,6 +142,7 @@ export class LoadPermit {
     this.onEnd?.();
     // If the permit is waiting to resume, `#resume` calls `leave` later.
     if (this.#resuming === undefined) this.#group.leave(this.#state);
+    openContexts.count--;
     if (--runningLoaders.count === 0) permits.disable();
   }
 

@@ -13,14 +13,20 @@ import type { Load } from './single-flight.pure.js';
  */
 export function joinLoad(cache: LoadServices, name: string, caller: Caller): Load<Caller> | undefined {
   const { flights, contended } = cache.local;
-  const { within, signal, report, options } = caller.request;
+  const { options } = caller.request;
   // The result of the running query will probably be refused too, and this caller could not use it.
   if (options.isQuery && contended.isContended(name, cache.time)) flights.invalidateIfLoading(name);
   const load = flights.join(name, caller) ? undefined : flights.begin(name, caller);
-  if (signal !== undefined) leaveOnAbort(flights, caller, signal);
+  connectCaller(cache, name, caller);
+  return load;
+}
+
+/** Call this once the caller belongs to a load. */
+export function connectCaller(cache: LoadServices, name: string, caller: Caller): void {
+  const { within, signal, report } = caller.request;
+  if (signal !== undefined) leaveOnAbort(cache.local.flights, caller, signal);
   if (report !== undefined) reportOutcome(cache, name, caller);
   if (within !== undefined) joinFromLoader(cache, name, caller, within);
-  return load;
 }
 
 function reportOutcome({ reporter }: LoadServices, name: string, caller: Caller): void {

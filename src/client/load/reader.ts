@@ -6,19 +6,21 @@
  *   get, getMany, has            get.ts
  *   getOrTicket                  tickets.ts
  *
+ * Inside a transaction, transactions/transaction-reads.ts takes the place of the ladder.
+ *
  * Each public method has a private twin that does the work, either directly or inside a trace. The twins return
  * rejections and never throw.
  *
  * `getOrLoad` and `get` have a shortcut past `Ladder.lookUp` for a plain call, which nobody observes and no rule of the ladder
  * concerns. It has no closures, because V8 would allocate their context on every call. It must also stay short, or V8 no longer
- * inlines the lookup. For the same reason, it tests `runningLoaders` itself, before it calls `currentPermit`.
+ * inlines the lookup. For the same reason, it tests `openContexts` itself, before it calls `hasContext`.
  * Their other near-cache hits return before `Ladder.finish` unless a refresh is due, because that call would add 5 % to their
  * cost. bench/instructions/main.ts measures the shortcut.
  */
 import { ownText } from '../../base/index.js';
 import type { CacheCore } from '../cache-core.js';
-import { type Key, keyAsString, nameOf, uncheckedNameOf } from '../keys/key-names.js';
-import { currentPermit, runningLoaders } from '../limit/load-permit.js';
+import { checkKey, type Key, keyAsString, nameOf, uncheckedNameOf } from '../keys/key-names.js';
+import { currentPermit, openContexts } from '../limit/load-permit.js';
 import type { NearValues } from '../near/near-values.js';
 import { bothListeners, inCallerContext, type OutcomeListener } from '../observe/outcomes.js';
 import { NO_TRACING, type TracedRead, type Tracing } from '../observe/tracing.js';
@@ -31,6 +33,7 @@ import {
   warnOfOtherOptions,
 } from '../options/call-options.js';
 import { checkKeys, checkLoader } from '../options/check-arguments.js';
+import { currentTransaction, type Transaction, transactionFor } from '../transactions/transaction.js';
 import type { Schema } from '../values/schema.js';
 import { getOrLoadMany } from './get-or-load-many.js';
 import { Ladder, type ReadKind } from './ladder.js';
@@ -125,7 +128,7 @@ export class Reader {
       !this.#isPlain ||
       typeof key !== 'string' ||
       (options && !arePlain(options)) ||
-      (runningLoaders.count !== 0 && currentPermit() !== undefined)
+      (openContexts.count !== 0 && hasContext())
     )
       return this.#getOrLoad(this.#count, key, loader, options);
     const name = uncheckedNameOf(this.#prefix, key);
@@ -149,7 +152,7 @@ export class Reader {
       this.#tracing.isOn ||
       !isKey ||
       (options && !arePlain(options)) ||
-      (runningLoaders.count !== 0 && currentPermit() !== undefined)
+      (openContexts.count !== 0 && hasContext())
     )
       return trust.isTrusted() ? this.getOrLoad(key, loader, options) : undefined;
     const text = keyAsString(key);
@@ -178,7 +181,7 @@ export class Reader {
       !this.#isPlain ||
       typeof key !== 'string' ||
       options !== undefined ||
-      (runningLoaders.count !== 0 && currentPermit() !== undefined) ||
+      (openContexts.count !== 0 && hasContext()) ||
       this.#tracing.isOn
     )
       return this.#getObserved(key, options);
@@ -241,6 +244,8 @@ export class Reader {
       const key = keyAsString(given);
       const name = uncheckedNameOf(this.#prefix, key);
       const report = withOnOutcome(observer, options);
+      if (transactionFor(this.#defaults) !== undefined)
+        return this.#loadInTransaction(nameOf(this.#prefix, key), loader, options, report);
       const hit = this.#ladder.lookUp(name, 'getOrLoad', options);
       if (hit === undefined || this.#near?.isRefreshDue)
         return this.#ladder.finish(hit, this.#loads, name, key, report, options, loader);
@@ -255,6 +260,16 @@ export class Reader {
     return watchIfNested(request, () => this.#core.getOrLoad.read(name, request, deadlineMs));
   }
 
+  #loadInTransaction(
+    name: string,
+    loader: Loader<unknown>,
+    options: ReadOptions | undefined,
+    report: Report,
+  ): Promise<unknown> {
+    const request = this.#requestForOne(name, loader, options, report);
+    return watchIfNested(request, () => this.#core.transactionReads.load(name, request));
+  }
+
   #getOrLoadMany(
     observer: Report,
     given: readonly Key[],
@@ -265,6 +280,10 @@ export class Reader {
       const keys = checkKeys(given);
       const batch = new LoadBatch(checkLoader(loader), given);
       const request = this.#request(batch, options, withOnOutcome(observer, options));
+      if (transactionFor(this.#defaults) !== undefined)
+        return watchIfNested(request, () =>
+          this.#core.transactionReads.loadMany(this.#prefix, keys, request),
+        );
       return watchIfNested(request, () =>
         getOrLoadMany(this.#ladder, this.#core, this.#prefix, keys, request),
       );
@@ -317,6 +336,8 @@ export class Reader {
       const key = keyAsString(given);
       const name = uncheckedNameOf(this.#prefix, key);
       const report = withOnlyOnOutcome(observer, options);
+      const transaction = transactionFor(this.#defaults);
+      if (transaction !== undefined) return this.#getInTransaction(transaction, name, key, report);
       const hit = this.#ladder.lookUp(name, 'get', undefined);
       if (hit === undefined || this.#near?.isRefreshDue)
         return this.#ladder.finish(hit, this.#gets, name, key, report, undefined, undefined);
@@ -325,6 +346,21 @@ export class Reader {
     } catch (error) {
       return Promise.reject(error);
     }
+  }
+
+  #getInTransaction(transaction: Transaction, name: string, key: string, report: Report): Promise<unknown> {
+    const reads = this.#core.transactionReads;
+    const read = (isInvalidated: boolean): Promise<unknown> => {
+      if (isInvalidated) {
+        reads.keepOuterUnstored();
+        report?.('bypass', key);
+        return Promise.resolve(undefined);
+      }
+      const hit = this.#ladder.lookUp(name, 'get', undefined);
+      return this.#ladder.finish(hit, this.#gets, name, key, report, undefined, undefined);
+    };
+    const isInvalidated = reads.isInvalidated(transaction, nameOf(this.#prefix, key));
+    return typeof isInvalidated === 'boolean' ? read(isInvalidated) : isInvalidated.then(read);
   }
 
   async #getMany(
@@ -347,12 +383,22 @@ export class Reader {
       const outer = this.#ladder.outerLoadOf(name);
       const request = ticketRequest(options, this.#defaults, this.#core.groups, outer);
       const report = withOnOutcome(observer, options);
+      if (transactionFor(this.#defaults) !== undefined) {
+        checkKey(key);
+        report?.('bypass', key);
+        return Promise.resolve(this.#core.transactionReads.voidTicket());
+      }
       const hit = this.#ladder.lookUp(name, 'get', undefined);
       return this.#ladder.finish(hit, this.#tickets, name, key, report, undefined, request);
     } catch (error) {
       return Promise.reject(error);
     }
   }
+}
+
+/** Returns true if the caller runs inside a loader or a transaction. */
+function hasContext(): boolean {
+  return currentPermit() !== undefined || currentTransaction() !== undefined;
 }
 
 /** Adds the `onOutcome` option of a call to the listeners of its part and its trace. */

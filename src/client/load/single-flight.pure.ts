@@ -143,6 +143,14 @@ export class SingleFlight<Caller extends LoadCaller<Caller>> {
     return load;
   }
 
+  /** Begins a load that nobody can join, and that is in the stage 'asked'. */
+  beginAlone(key: string, caller: Caller): Load<Caller> {
+    const load = this.#newLoad(key, caller.request);
+    addCaller(load, caller);
+    load.stage = 'asked';
+    return load;
+  }
+
   /** Moves the callers of one request to a load of their own, which nobody can join, and which is in the stage 'asked'. */
   separate(load: Load<Caller>, request: Caller['request']): Load<Caller> {
     const own = this.#newLoad(load.key, request);

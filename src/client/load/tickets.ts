@@ -32,6 +32,7 @@ import {
   type ResolvedLoadOptions,
   resolveLoadOptions,
 } from '../options/call-options.js';
+import { transactionFor } from '../transactions/transaction.js';
 import type { Restored } from '../values/restored.js';
 import { checkSchema, readAnswer } from '../values/stored-value.js';
 import type { LoadLease } from './lease-holder.js';
@@ -171,6 +172,15 @@ export class Tickets {
     return { value: undefined, ticket: new LeaseTicket(this.#cache, name, request, undefined, undefined) };
   }
 
+  /** Asks once for the ticket of a key that a read has just missed. It waits for nobody, counts nothing, and never rejects. */
+  async take(name: string, request: TicketRequest): Promise<Ticket | undefined> {
+    const { dispatcher } = this.#cache;
+    if (dispatcher.isBypassed(name) || transactionFor(request.options) !== undefined) return undefined;
+    const answer = await dispatcher.ask(name, request.lease, undefined, false).catch(() => undefined);
+    if (answer?.token === undefined) return undefined;
+    return new LeaseTicket(this.#cache, name, request, { answer, hasWaited: false }, undefined);
+  }
+
   #reloadUnreadable(name: string, answer: Answer, { lease, options }: TicketRequest): Promise<Answer> {
     const { dispatcher, unreadable } = this.#cache;
     const ask = (mode: ReadMode): Promise<Answer> => dispatcher.ask(name, mode);
@@ -264,7 +274,11 @@ class LeaseTicket implements Ticket {
     const granted = this.#granted;
     const problem = granted === undefined ? undefined : this.#problemWith(options);
     if (problem !== undefined) reporter.cacheError('fill', reporter.keyOf(this.#name), problem);
-    const isEmpty = value === undefined || options.ttlMs === 0 || isInAbandonedLoader();
+    const isEmpty =
+      value === undefined ||
+      options.ttlMs === 0 ||
+      isInAbandonedLoader() ||
+      transactionFor(options) !== undefined;
     if (granted === undefined || problem !== undefined || isEmpty || dispatcher.isBypassed(this.#name)) {
       this.release();
       return Promise.resolve(false);

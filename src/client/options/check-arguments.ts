@@ -25,6 +25,14 @@ export function checkLoader<L>(loader: L): L {
   );
 }
 
+/** A promise would be a transaction that has already begun, outside the context that protects it. */
+export function checkTransaction(work: unknown): void {
+  if (typeof work === 'function') return;
+  throwInvalid(
+    `transaction expects a function, such as () => db.transaction(...), but received ${isThenable(work) ? 'a promise' : shown(work)}.`,
+  );
+}
+
 /** Returns the entries as a new Map, which the caller may modify. */
 export function checkEntries(entries: ByKey<unknown, Key>): Map<string, unknown> {
   if (isThenable(entries))
