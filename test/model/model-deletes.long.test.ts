@@ -40,7 +40,7 @@ for (const [name, start, missing] of [
   });
 
 async function open(engine: ModelEngine, index: number, prefix = 'shop:'): Promise<Cache> {
-  const { options } = engine.storage(index, false, prefix);
+  const { options } = engine.storage(index, false);
   const cache = createCache({
     ...options,
     prefix,
