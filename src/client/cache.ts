@@ -5,7 +5,7 @@
  *   peek, explain                                          load/peek-and-explain.ts
  *   set, delete, expire, writeThrough                      write/writer.ts
  *   increment                                              write/counters.ts
- *   transaction                                            transactions/transaction.ts
+ *   transaction                                            transactions/open-transaction.ts
  */
 
 import { type InvalidationKind, processWideSymbol, recognizeProcessWide } from '../engines/index.js';
@@ -46,9 +46,9 @@ import {
   checkTransaction,
   checkWrapped,
 } from './options/check-arguments.js';
-import type { Changes } from './transactions/collected-changes.js';
-import { runTransaction, transactionFor } from './transactions/transaction.js';
+import { runTransaction, transactionFor } from './transactions/open-transaction.js';
 import type { Restored } from './values/restored.js';
+import type { Changes } from './write/collected-changes.js';
 
 /**
  * This type also allows a number, because `keys.map(cache.delete, cache)` passes the array index as the second

@@ -1,7 +1,7 @@
 /** The models of transactions, guarded writes and `close` in memory, and against their mutants. */
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
-import { mutants as guardMutants } from '#src/adapters/keyv/guard-mutants.testkit.js';
+import { mutants as guardMutants } from '#src/adapters/fills/guard-mutants.testkit.js';
 import { CacheWorld } from '#src/client/cache-world.testkit.js';
 import { mutants as closeMutants } from '#src/client/invalidate/close-mutants.testkit.js';
 import { mutants as transactionMutants } from '#src/client/transactions/transaction-mutants.testkit.js';

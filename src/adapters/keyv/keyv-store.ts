@@ -5,10 +5,10 @@
 import { type Cache, ClientError } from '../../client/index.js';
 import { warnOnce } from '../../engines/index.js';
 import { aBoolean, checkCache, checkOptions } from '../check-options.js';
+import { isEmpty } from '../fills/envelope.js';
+import { GuardedWrites } from '../fills/guarded-writes.js';
 import { inChunks } from '../in-chunks.js';
 import type { Entry } from '../lifetimes.js';
-import { isEmpty } from './envelope.js';
-import { GuardedWrites } from './guarded-writes.js';
 import { ReadThrough } from './read-through.js';
 import { SharedStoreDetector } from './shared-store-detector.js';
 

@@ -10,9 +10,9 @@ import { performance } from 'node:perf_hooks';
 import { durationMs } from '../../base/index.js';
 import type { Cache, LoadOptions, Ticket, ValueOrTicket } from '../../client/index.js';
 import { warnOnce } from '../../engines/index.js';
+import { digestOf, isEmpty, isMissForKeyv, isReadable } from '../fills/envelope.js';
+import { MAX_LOAD_MS, OutstandingMisses, type Trouble } from '../fills/outstanding-misses.js';
 import { lifetime, milliseconds } from '../lifetimes.js';
-import { digestOf, isEmpty, isMissForKeyv, isReadable } from './envelope.js';
-import { MAX_LOAD_MS, OutstandingMisses, type Trouble } from './outstanding-misses.js';
 
 /** A value expires on the server this much earlier than its envelope, but by at most a tenth of its lifetime. */
 const EARLY_EXPIRY_MS = 250;

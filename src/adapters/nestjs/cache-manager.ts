@@ -8,7 +8,7 @@ import { AdapterApi } from '../../client/adapter-api.js';
 import type { Cache, Duration, Loader, Restored } from '../../client/index.js';
 import { wrapUnwatched } from '../../engines/index.js';
 import { checkCache, checkOptions, type OptionRule } from '../check-options.js';
-import { GuardedWrites } from '../keyv/guarded-writes.js';
+import { GuardedWrites } from '../fills/guarded-writes.js';
 import { type Entry, lifetime, milliseconds } from '../lifetimes.js';
 import { restoreBuffers } from '../restore-buffers.js';
 import { Refresher } from './refresher.js';

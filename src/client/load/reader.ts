@@ -6,7 +6,7 @@
  *   get, getMany, has            get.ts
  *   getOrTicket                  tickets.ts
  *
- * Inside a transaction, transactions/transaction-reads.ts takes the place of the ladder.
+ * Inside a transaction, transaction-reads.ts takes the place of the ladder.
  *
  * Each public method has a private twin that does the work, either directly or inside a trace. The twins return
  * rejections and never throw.
@@ -33,7 +33,7 @@ import {
   warnOfOtherOptions,
 } from '../options/call-options.js';
 import { checkKeys, checkLoader } from '../options/check-arguments.js';
-import { currentTransaction, type Transaction, transactionFor } from '../transactions/transaction.js';
+import { currentTransaction, type Transaction, transactionFor } from '../transactions/open-transaction.js';
 import type { Schema } from '../values/schema.js';
 import { getOrLoadMany } from './get-or-load-many.js';
 import { Ladder, type ReadKind } from './ladder.js';

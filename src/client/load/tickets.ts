@@ -32,7 +32,7 @@ import {
   type ResolvedLoadOptions,
   resolveLoadOptions,
 } from '../options/call-options.js';
-import { transactionFor } from '../transactions/transaction.js';
+import { transactionFor } from '../transactions/open-transaction.js';
 import type { Restored } from '../values/restored.js';
 import { checkSchema, readAnswer } from '../values/stored-value.js';
 import type { LoadLease } from './lease-holder.js';

@@ -1,8 +1,9 @@
 /** Each mutant disables one rule of `cache.transaction`. */
+
+import { TransactionReads } from '../load/transaction-reads.js';
 import { override } from '../mutant.testkit.js';
-import { CollectedChanges } from './collected-changes.js';
-import { Transaction } from './transaction.js';
-import { TransactionReads } from './transaction-reads.js';
+import { CollectedChanges } from '../write/collected-changes.js';
+import { Transaction } from './open-transaction.js';
 
 export const mutants = {
   usesCache: override(

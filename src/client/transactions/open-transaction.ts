@@ -2,8 +2,8 @@
  * Implements `cache.transaction`. The code that runs in the async context of its function may see rows that are never committed,
  * or a snapshot from before a delete, and others see its changes only later. It therefore follows these rules, in every cache:
  *
- * 1. A read runs its own loader, shares it with nobody, and stores nothing (transaction-reads.ts).
- * 2. Invalidations are collected, and a write becomes a delete (collected-changes.ts).
+ * 1. A read runs its own loader, shares it with nobody, and stores nothing (load/transaction-reads.ts).
+ * 2. Invalidations are collected, and a write becomes a delete (write/collected-changes.ts).
  * 3. They are sent when the function has ended, whether it returns or throws. An error does not prove a rollback.
  * 4. A nested transaction passes them on to the one around it, because only that one may commit.
  * 5. Code that outlives a transaction belongs to the one around it, or to none.
@@ -16,7 +16,8 @@ import { isThenable, processWide } from '../../engines/index.js';
 import type { CacheCore } from '../cache-core.js';
 import { openContexts } from '../limit/load-permit.js';
 import type { ResolvedLoadOptions } from '../options/call-options.js';
-import { CollectedChanges } from './collected-changes.js';
+
+type CollectedChanges = ReturnType<CacheCore['collectChanges']>;
 
 const transactions = processWide('transactions', () => ({
   context: new AsyncLocalStorage<Transaction>(),
@@ -78,7 +79,7 @@ export class Transaction {
 
   /** Rule 2. */
   changesOf(core: CacheCore): CollectedChanges {
-    const changes = this.collected.get(core) ?? new CollectedChanges(core);
+    const changes = this.collected.get(core) ?? core.collectChanges();
     this.collected.set(core, changes);
     return changes;
   }

@@ -6,15 +6,15 @@ import { ClientError } from '../../engines/index.js';
 import { KeysFailed } from '../batch/keys-failed.js';
 import type { CacheCore } from '../cache-core.js';
 import { nameOf } from '../keys/key-names.js';
-import { throwIfAborted } from '../load/abort-callers.js';
-import type { GetOrLoad } from '../load/get-or-load.js';
-import { connectCaller } from '../load/join-load.js';
-import type { LoadOwner } from '../load/load-owner.js';
-import type { Caller, LoadRequest } from '../load/load-request.js';
-import type { LoadServices } from '../load/load-services.js';
-import { nestedReadsOf, outerLoadOf } from '../load/nested-reads.js';
-import type { ValueOrTicket } from '../load/tickets.js';
-import { currentTransaction, type Transaction } from './transaction.js';
+import { currentTransaction, type Transaction } from '../transactions/open-transaction.js';
+import { throwIfAborted } from './abort-callers.js';
+import type { GetOrLoad } from './get-or-load.js';
+import { connectCaller } from './join-load.js';
+import type { LoadOwner } from './load-owner.js';
+import type { Caller, LoadRequest } from './load-request.js';
+import type { LoadServices } from './load-services.js';
+import { nestedReadsOf, outerLoadOf } from './nested-reads.js';
+import type { ValueOrTicket } from './tickets.js';
 
 /** These loads wait for no other, so LoadCycles cannot see their cycles. This leads from a loader to the one that has called it. */
 const requests = new WeakMap<LoadOwner, LoadRequest>();

@@ -17,7 +17,7 @@ import { errorAfterWrite } from '../invalidate/invalidator.js';
 import { checkKey, nameOf } from '../keys/key-names.js';
 import { outerLoadOf } from '../load/nested-reads.js';
 import type { ResolvedLoadOptions } from '../options/call-options.js';
-import type { Writer } from '../write/writer.js';
+import type { Writer } from './writer.js';
 
 /** The methods that a transaction takes over. */
 export type Changes = Pick<Writer, 'set' | 'setMany' | 'deleteMany' | 'invalidateTag' | 'clear'>;
