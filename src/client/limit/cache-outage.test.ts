@@ -254,14 +254,14 @@ test('even with allowPending, an invalidation rejects if it will not be retried'
   const cache = world.cache({ allowPending: true });
   world.failure = noAnswer;
   // The second key does not fit into the retry queue, and a cache without a prefix must not delete by prefix.
-  const large = ['a', 'b'].map((letter) => `user:${letter.repeat(1_500_000)}`);
+  const large = ['a', 'b'].map((letter) => `user:${letter.repeat(13_000_000)}`);
   const [kept, dropped] = large.map((key) => watch(cache.delete(key)));
   await world.pass(5_000);
   assert.equal(kept.value, true);
   assert.ok(dropped.error instanceof InvalidationPending);
   assert.match(dropped.error.message, /will not be retried, because too many are pending/);
   world.failure = undefined;
-  cache.close();
+  await read(world, cache.close(), 5_010);
   await assert.rejects(cache.delete('k'), { code: 'CLOSED' });
 });
 
@@ -304,7 +304,7 @@ test('the error of a failed writeThrough says whether the database was written',
     /^The database was written, but .*\. No node acknowledged the invalidation of 'k'/,
   );
   assert.match(String(pending.error.stack), /The database was written/);
-  cache.close();
+  await read(world, cache.close(), 5_010);
   await assert.rejects(cache.writeThrough('k', write), {
     code: 'CLOSED',
     message: /^The database was written, but /,

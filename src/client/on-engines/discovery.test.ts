@@ -165,7 +165,7 @@ test('nodes of two clusters in one list are refused, even if one cluster is crea
       [],
       (nodes) => {
         nodes[1].topology = undefined;
-        return createCache({ nodes: nodes.map(urlOf), ...PATIENT });
+        return createCache({ nodes: nodes.map(urlOf), ...PATIENT, invalidationDeadline: '50ms' });
       },
       async (cache, nodes, cluster) => {
         const problems: ClientError[] = [];
@@ -182,11 +182,10 @@ test('nodes of two clusters in one list are refused, even if one cluster is crea
         assert.equal(problem?.code, 'UNSUPPORTED_SERVER');
         for (const part of [`fake (127.0.0.1:${nodes[0].port})`, `other (127.0.0.1:${nodes[1].port})`])
           assert.ok(problem.message.includes(part), problem.message);
-        const deleted = assert.rejects(cache.delete('k'), { code: 'CLOSED' });
+        const deleted = assert.rejects(cache.delete('k'), { code: 'INVALIDATION_PENDING' });
         await eventually(() => cache.stats().pendingInvalidations === 1, 'nobody is asked to delete');
         await assert.rejects(cache.ready(), /List nodes of one cluster only/);
         assert.equal(await cache.getOrLoad('k', () => 'loaded'), 'loaded');
-        cache.close();
         await deleted;
       },
     );
