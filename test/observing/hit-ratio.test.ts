@@ -41,7 +41,11 @@ for (const isCluster of [false, true])
       cache.get('none'),
     ]);
     assert.deepEqual(await countsOf(port), [3, 3]);
-    await eventually(async () => (await hotKeysOf(port)).includes('none'), 'the keys are listed');
+    // A key is listed only while it has at least one read in two seconds.
+    await eventually(async () => {
+      await Promise.all([cache.get('none'), cache.peek('inspected'), cache.explain('inspected')]);
+      return (await hotKeysOf(port)).includes('none');
+    }, 'the keys are listed');
     assert.doesNotMatch(await hotKeysOf(port), /inspected/);
   });
 

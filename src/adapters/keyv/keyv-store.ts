@@ -5,16 +5,19 @@
 import { type Cache, ClientError } from '../../client/index.js';
 import { warnOnce } from '../../engines/index.js';
 import { aBoolean, checkCache, checkOptions } from '../check-options.js';
+import { isEmpty } from '../fills/envelope.js';
+import { GuardedWrites } from '../fills/guarded-writes.js';
 import { inChunks } from '../in-chunks.js';
-import { type Entry, lifetime, setEntries } from '../lifetimes.js';
+import type { Entry } from '../lifetimes.js';
 import { ReadThrough } from './read-through.js';
 import { SharedStoreDetector } from './shared-store-detector.js';
 
 /** The options of `createKeyvStore`. */
 export interface KeyvStoreOptions {
   /**
-   * If true, a `set` that follows a miss stores nothing if the key has been deleted or written since the miss. Set it if
-   * your code only stores what it has just loaded. In place of cache-manager, prefer `createCacheManager`. Default: `false`.
+   * By default, a `set` that follows a miss stores nothing if the key has been deleted since the miss. With `true`, a write
+   * since the miss refuses it too, and other reads wait briefly for its value. Set that if your code only stores what it has
+   * just loaded. With `false`, every `set` is a plain write, and can store a stale value.
    */
   readonly readThrough?: boolean;
 }
@@ -33,7 +36,7 @@ export interface KeyvStore {
   has(key: string): Promise<boolean>;
   /** Returns for each key whether it has a value. */
   hasMany(keys: string[]): Promise<boolean[]>;
-  /** Stores a value for `ttl` milliseconds. The result is false if `readThrough` has refused the value. */
+  /** Stores a value for `ttl` milliseconds. The result is false if the value is refused as stale. */
   set(key: string, value: unknown, ttl?: number): Promise<boolean>;
   /** Stores several values, and resolves to an array with the result of `set` for each. */
   // biome-ignore lint/suspicious/noExplicitAny: Keyv 5 declares this result as void, but returns it as boolean[].
@@ -44,7 +47,7 @@ export interface KeyvStore {
   deleteMany(keys: string[]): Promise<boolean>;
   /** Deletes all keys of the namespace, and no others. */
   clear(): Promise<void>;
-  /** Waits for the background work of the cache. The cache stays open, because other code may be using it. */
+  /** Waits for the background work and the pending invalidations of the cache. The cache stays open, because other code may be using it. */
   disconnect(): Promise<void>;
   /** Does nothing. A write that fails rejects, and the cache reports all other failures through its own events. */
   on(event: string, listener: (error: unknown) => void): KeyvStore;
@@ -81,7 +84,11 @@ class Store implements KeyvStore {
   readonly #cache: Cache;
   readonly #detector = new SharedStoreDetector();
   #namespace: string | undefined;
-  #current!: { readonly part: Cache; readonly readThrough: ReadThrough | undefined };
+  #current!: {
+    readonly part: Cache;
+    readonly guard: GuardedWrites;
+    readonly readThrough: ReadThrough | undefined;
+  };
 
   constructor(cache: Cache, options: KeyvStoreOptions) {
     this.opts = { ...options };
@@ -105,12 +112,21 @@ class Store implements KeyvStore {
     const escaped = String(namespace ?? '').replace(/[%:]/g, encodeURIComponent);
     this.#namespace = namespace;
     const part = this.#cache.part(`keyv:${escaped}:`, partOptions);
-    this.#current = { part, readThrough: this.opts.readThrough ? new ReadThrough(part) : undefined };
+    const { readThrough } = this.opts;
+    const isMiss = (value: unknown): boolean =>
+      readThrough === undefined && (value === undefined || isEmpty(value));
+    const guard = new GuardedWrites(this.#cache, part, isMiss);
+    this.#current = { part, guard, readThrough: readThrough ? new ReadThrough(part) : undefined };
   }
 
   get #part(): Cache {
     this.#detector.check();
     return this.#current.part;
+  }
+
+  get #guard(): GuardedWrites {
+    this.#detector.check();
+    return this.#current.guard;
   }
 
   get #readThrough(): ReadThrough | undefined {
@@ -119,15 +135,16 @@ class Store implements KeyvStore {
   }
 
   get<T>(key: string): Promise<T | undefined> {
-    return (this.#readThrough?.get(key) ?? this.#part.get(key)) as Promise<T | undefined>;
+    return (this.#readThrough?.get(key) ?? this.#guard.get(key)) as Promise<T | undefined>;
   }
 
   getMany<T>(keys: string[]): Promise<(T | undefined)[]> {
-    return this.#readThrough ? inChunks(keys, (key) => this.get<T>(key)) : this.#part.getMany<T>(keys);
+    if (this.#readThrough) return inChunks(keys, (key) => this.get<T>(key));
+    return this.#guard.getMany(keys) as Promise<(T | undefined)[]>;
   }
 
   async has(key: string): Promise<boolean> {
-    return this.#readThrough ? (await this.#readThrough.get(key)) !== undefined : this.#part.has(key);
+    return (await this.get(key)) !== undefined;
   }
 
   hasMany(keys: string[]): Promise<boolean[]> {
@@ -135,30 +152,33 @@ class Store implements KeyvStore {
   }
 
   set(key: string, value: unknown, ttl?: number): Promise<boolean> {
-    if (this.#readThrough) return this.#readThrough.set(key, value, ttl).catch(warnOfMistake);
-    return this.#part.set(key, value, lifetime(ttl)).then(() => true, warnOfMistake);
+    return (this.#readThrough ?? this.#guard).set(key, value, ttl).catch(warnOfMistake);
   }
 
   async setMany(entries: Entry[]): Promise<boolean[]> {
     if (this.#readThrough) return inChunks(entries, ({ key, value, ttl }) => this.set(key, value, ttl));
-    await setEntries(this.#part, entries).catch(warnOfMistake);
-    return entries.map(() => true);
+    return this.#guard.setMany(entries).catch(warnOfMistake);
   }
 
   delete(key: string): Promise<boolean> {
-    return this.#part.delete(key).catch((error) => warnOfLostDelete('delete', error));
+    return this.#delete('delete', [key], (part) => part.delete(key));
   }
 
   async deleteMany(keys: string[]): Promise<boolean> {
-    return (await this.#part.deleteMany(keys).catch((error) => warnOfLostDelete('deleteMany', error))) > 0;
+    return (await this.#delete('deleteMany', keys, (part) => part.deleteMany(keys))) > 0;
   }
 
   async clear(): Promise<void> {
-    await this.#part.clear().catch((error) => warnOfLostDelete('clear', error));
+    await this.#delete('clear', undefined, (part) => part.clear());
+  }
+
+  #delete<T>(method: string, keys: string[] | undefined, remove: (part: Cache) => Promise<T>): Promise<T> {
+    const part = this.#part;
+    return this.#guard.deleting(keys, () => remove(part)).catch((error) => warnOfLostDelete(method, error));
   }
 
   disconnect(): Promise<void> {
-    return this.#cache.settled();
+    return this.#current.part.close();
   }
 
   // Forwarding `cacheError` would do harm: Keyv 5 drops an error that has no listener, and Keyv 6 throws it.
@@ -179,10 +199,10 @@ function warnOfMistake(error: unknown): never {
 
 /**
  * Keyv 5 drops the error of a delete too, and returns false as it does for a missing key. The cache leaves it to its caller to
- * report a delete that it will not retry, so the stale value would go unnoticed. It never retries a `clear` that has rejected.
+ * report a delete that it will not retry, so the stale value would go unnoticed.
  */
 function warnOfLostDelete(method: string, error: unknown): never {
-  if (error instanceof ClientError && (method === 'clear' || !error.retryable)) {
+  if (error instanceof ClientError && !error.retryable) {
     const message = `A call of ${method} on a Keyv store has failed, so reads may return stale values. ${error.message}`;
     warnOnce({ code: 'KEYV_DELETE_FAILED', kind: method, message });
   }

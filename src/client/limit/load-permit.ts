@@ -47,6 +47,9 @@ export const runningLoaders = processWide('runningLoaders', () => ({ count: 0 })
 /** The permits of those loaders. */
 export const runningPermits = processWide('runningPermits', () => new Set<LoadPermit>());
 
+/** The number of running loaders and open transactions. While it is 0, a read need not look at its async context. */
+export const openContexts = processWide('openContexts', () => ({ count: 0 }));
+
 /** Returns the permit of the current loader, or undefined if the calling code is not running inside a loader. */
 export function currentPermit(): LoadPermit | undefined {
   return runningLoaders.count === 0 ? undefined : permits.getStore();
@@ -85,6 +88,7 @@ export class LoadPermit {
     this.#holders = holders;
     runningLoaders.count++;
     runningPermits.add(this);
+    openContexts.count++;
   }
 
   addLoad(load: AdmittedLoad): void {
@@ -144,6 +148,7 @@ export class LoadPermit {
     // If the permit is waiting to resume, `#resume` calls `leave` later.
     if (this.#resuming === undefined) this.#group.leave(this.#state);
     runningPermits.delete(this);
+    openContexts.count--;
     if (--runningLoaders.count === 0) permits.disable();
   }
 
