@@ -31,6 +31,19 @@ export function clusterConfirmCommands(connection: Connection, provePushes: Prov
   return { isPerKey: true, probe, confirm };
 }
 
+/** Makes a protocol call `before` ahead of each confirmation. */
+export function precededBy(before: (key: string) => void, protocol: ConfirmProtocol): ConfirmProtocol {
+  return {
+    isPerKey: protocol.isPerKey,
+    probe: (key, deadlineMs) => protocol.probe(key, deadlineMs),
+    confirm: (key, deadlineMs) => {
+      before(key);
+      return protocol.confirm(key, deadlineMs);
+    },
+    report: async (hits, used) => protocol.report?.(hits, used),
+  };
+}
+
 export class StandaloneConfirmCommands implements ConfirmProtocol {
   readonly isPerKey = false;
   readonly #connection: Connection;

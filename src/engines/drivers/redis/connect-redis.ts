@@ -21,7 +21,7 @@ import { type EngineListener, type EngineOptions, forwardingListener, UNTRACKED 
 import { PING } from '../heartbeat.js';
 import { HitConfirmer } from '../hit-confirmer.js';
 import { tracksFromStart } from '../near-mode.js';
-import { clusterConfirmCommands, StandaloneConfirmCommands } from './confirm-commands.js';
+import { clusterConfirmCommands, precededBy, StandaloneConfirmCommands } from './confirm-commands.js';
 import { EitherWaits, PolledWaits, PushedWaits } from './lease-waits.js';
 import { OwnInvalidations } from './own-invalidations.js';
 import { PushProbe } from './push-probe.js';
@@ -132,7 +132,11 @@ export function connectRedis(
     },
     onBroken: () => confirmer?.reset(),
     heartbeat: SWAPDB_COUNT_COMMAND,
-    hasMissed: (reply) => tracking.hasSwapped(reply),
+    hasMissed: (reply) => {
+      // Hits in the near cache send no command that would show a new history.
+      driver.history.update('');
+      return tracking.hasSwapped(reply);
+    },
     ...(own !== undefined && { isOwn: (keys) => pushProbe.pushed(keys) || own.isOwn(keys) }),
   });
   const onSwapped = (): void => {
@@ -154,7 +158,10 @@ export function connectRedis(
     : new StandaloneConfirmCommands(connection, provePushes, onSwapped);
   // A proxy may deliver a push after the reply to a later command. For a cluster, discovery.ts rules that out.
   const workingSet = isDirect || cluster !== undefined ? near.workingSet : undefined;
-  const confirmer = workingSet && new HitConfirmer(connection, commands, workingSet, node, time);
+  const beforeConfirming = (key: string): void => driver.history.update(key);
+  const confirmer =
+    workingSet &&
+    new HitConfirmer(connection, precededBy(beforeConfirming, commands), workingSet, node, time);
   // ASKING and CLIENT CACHING cannot both directly precede a command.
   const confirmerFor = (key: string, deadlineMs: number): HitConfirmer | undefined =>
     tracking.isGranted && cluster?.isPrepared() !== true && confirmer?.wants(key, deadlineMs)
@@ -185,6 +192,12 @@ export function connectRedis(
       description: `${name} at ${address}`,
       ...((tracks || cluster !== undefined) && { prepare }),
       tags: cluster?.tags,
+      isCluster: cluster !== undefined,
+      mayLag: cluster?.setup.some(([command]) => command === 'READONLY') === true,
+      onHistoryChanged: () => {
+        onSwapped();
+        if (tracks) listener.onUntrusted(node);
+      },
       own,
       confirmerFor,
       announce: (key, onTracked) => tracking.announce(connection, key, onTracked),

@@ -2,7 +2,7 @@
  * Reads keys with a plain GET where possible. Most reads are hits, and GET costs the server only a fraction of what the
  * read script costs. What happens next depends on the reply:
  *
- * - A fresh value without tags is a hit.
+ * - A fresh value without tags is a hit, unless it may be from an earlier history (see history/history.ts).
  * - A missing key is a miss, if no load lease was requested.
  * - If another reader is loading a missing key, a request for a load lease has to wait (see pending-load.ts).
  * - If nobody is loading it, the request takes the load lease, without a script if possible (see plain-leases.ts).
@@ -35,6 +35,8 @@ import {
 import type { HitConfirmer } from '../hit-confirmer.js';
 import { decodeValue } from '../lease-reply.js';
 import { ClockEstimate, MAX_DRIFT_MS } from './clock-estimate.js';
+import { FRESH_PER_LOAD, ID_DIGITS, STAMP_DIGITS } from './history/history.js';
+import type { ServerHistory } from './history/server-history.js';
 import type { LeaseWaits } from './lease-waits.js';
 import { type PendingLoad, parsePendingLoad } from './pending-load.js';
 import type { PlainLeases, PlainRequest } from './plain-leases.js';
@@ -58,6 +60,7 @@ export class DirectReads {
   readonly tagged: TaggedReads;
   readonly unsent: UnsentValues;
   readonly clock: ClockEstimate;
+  readonly history: ServerHistory;
   /** It is undefined if all load leases need the scripts. */
   plain: PlainLeases | undefined;
   /** A key that the working set wants, and that an untracked read has just found. */
@@ -75,7 +78,9 @@ export class DirectReads {
     ask: AskScript,
     tagged: TaggedReads,
     unsent: UnsentValues,
+    history: ServerHistory,
   ) {
+    this.history = history;
     this.parts = parts;
     this.serializer = serializer;
     this.listener = listener;
@@ -92,6 +97,7 @@ export class DirectReads {
     const { caller, time, prepare, confirmerFor } = this.parts;
     const nowMs = time.now();
     this.clock.update(nowMs);
+    this.history.update(key);
     const read = (this.#pooled.pop() ?? new DirectRead(this)) as DirectRead<R>;
     const confirmer = isNested(mode) ? undefined : confirmerFor?.(key, deadlineMs);
     read.begin(key, mode, deadlineMs, handler, nowMs, confirmer);
@@ -273,13 +279,27 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
       if (bytes[this.#at + 1] !== LEASE) return null;
       while (this.#at < end && bytes[this.#at] !== NEWLINE) this.#at++;
     }
-    if (this.#at >= end || bytes[this.#at++] !== NEWLINE) return null;
+    if (this.#at >= end || bytes[this.#at] !== NEWLINE || !this.#isOfHistory(bytes, at, this.#at++))
+      return null;
     this.#isHit = true;
     this.#isAbsent = bytes[at + KIND_AT] === ABSENT;
     this.#valueBytes = this.#isAbsent ? 0 : end - this.#at;
     return this.#isAbsent
       ? null
       : decodeValue(this.#all.serializer, block, this.#at, this.#valueBytes, owned);
+  }
+
+  /** Returns true if the entry whose header is between these positions is certainly valid in the server's history. */
+  #isOfHistory(bytes: Uint8Array, at: number, headerEnd: number): boolean {
+    const { history } = this.#all;
+    if (!history.isChecked || bytes[headerEnd - 1] === AT_SIGN) return true;
+    const { current } = history;
+    const first = headerEnd - STAMP_DIGITS;
+    if (first <= at || bytes[first - 1] !== AT_SIGN)
+      return isLook(this.#mode) || history.predates(FRESH_PER_LOAD * this.#loadMs - this.#freshMs);
+    if (current === undefined) return false;
+    const { stamp } = current;
+    return hasId(bytes, first, stamp, 0) || (!current.mayBePromoted && hasId(bytes, first, stamp, ID_DIGITS));
   }
 
   readonly take = (value: unknown): R => {
@@ -317,9 +337,10 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
 
   #grant(request: PlainRequest, handler: ReadHandler<R>): R | Promise<R> {
     const { listener, node, parts, plain } = this.#all;
-    if (!plain?.accept(this.#key, request, parts.time.now() - this.#sentMs)) return this.#askAgain(handler);
+    const token = plain?.accept(this.#key, request, parts.time.now() - this.#sentMs);
+    if (token === undefined) return this.#askAgain(handler);
     this.#release();
-    return handler.onAnswer(loadAnswer(request.token, request.leaseMs, listener.stamp(node), node));
+    return handler.onAnswer(loadAnswer(token, request.leaseMs, listener.stamp(node), node));
   }
 
   #hit(value: unknown, stamp: number): Answer {
@@ -409,6 +430,14 @@ const NEWLINE = 0x0a;
 const ZERO = 0x30;
 const ABSENT = 0x61;
 const LEASE = 0x6c;
+const AT_SIGN = 0x40;
+
+/** Compares the part at `offset` of the stamp that starts at `first` with that of another stamp. */
+function hasId(bytes: Uint8Array, first: number, stamp: string, offset: number): boolean {
+  for (let i = offset; i < offset + ID_DIGITS; i++)
+    if (bytes[first + i] !== stamp.charCodeAt(i)) return false;
+  return true;
+}
 
 /** Returns true if the header of an entry starts at this position. */
 function isHeader({ view }: Block, at: number, end: number): boolean {

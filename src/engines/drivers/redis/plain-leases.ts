@@ -14,6 +14,8 @@ import { type Argument, WithHeader } from '../../connection/command-encoder.js';
 import { isSyntaxError } from '../../errors/errors.js';
 import type { CommandSender } from '../command-sender.js';
 import { type ClockEstimate, endOnServer } from './clock-estimate.js';
+import { stampIn, stampToken } from './history/history.js';
+import type { ServerHistory } from './history/server-history.js';
 import type { LeaseTokens } from './lease-tokens.js';
 import type { LeaseTime, LeaseTimes } from './tags/lease-times.js';
 import { TAGS_HEAD, US_PER_MS } from './tags/tag-format.js';
@@ -46,6 +48,7 @@ export interface PlainLeaseParts {
   readonly times: LeaseTimes;
   readonly unused: UnusedLeases;
   readonly clock: ClockEstimate;
+  readonly history: ServerHistory;
   readonly leaseNow: () => number;
   /** Returns true if the changes of tags are compared with the time of a load lease (see tags/lease-times.ts). */
   readonly needsExactTime: () => boolean;
@@ -86,6 +89,7 @@ export class PlainLeases {
     const { clock, leaseMs, leaseNow, tokens } = this.#parts;
     if (!this.#canTake) return undefined;
     clock.update(nowMs);
+    this.#parts.history.update(key);
     const endMs = clock.latest && endOnServer(clock.latest, leaseNow(), leaseMs);
     if (endMs === undefined) return undefined;
     if (this.#parts.needsExactTime()) clock.read(nowMs);
@@ -94,17 +98,21 @@ export class PlainLeases {
     return { command: ['SET', key, record, 'NX', 'GET', 'PX', leaseMs], token, leaseMs, record };
   }
 
-  /** Returns false if the request has been delayed so much that the load lease would expire early. It is then released. */
-  accept(key: string, { token, record, leaseMs }: PlainRequest, delayMs: number): boolean {
-    const { clock, times, unused } = this.#parts;
-    if (delayMs > MAX_DELAY_SHARE * leaseMs) {
+  /**
+   * Returns the token with its stamp. If the history is unknown, or if the request has been delayed so much that the load lease
+   * would expire early, it releases the load lease and returns undefined.
+   */
+  accept(key: string, { token, record, leaseMs }: PlainRequest, delayMs: number): string | undefined {
+    const { clock, history, times, unused } = this.#parts;
+    if (delayMs > MAX_DELAY_SHARE * leaseMs || (history.isChecked && history.current === undefined)) {
       unused.release(key, token);
-      return false;
+      return undefined;
     }
-    if (clock.latest === undefined) return true;
+    const stamped = stampToken(token, history.current?.stamp);
+    if (clock.latest === undefined) return stamped;
     const { serverUs, receivedMs, tripMs } = clock.latest;
-    times.add(token, { serverUs, receivedMs, tripMs, record });
-    return true;
+    times.add(stamped, { serverUs, receivedMs, tripMs, record });
+    return stamped;
   }
 
   /** Call this when the server has denied a write. The user may have lost the permission to run scripts. */
@@ -118,13 +126,16 @@ export class PlainLeases {
   }
 
   /** Returns undefined if the fill needs the script. */
-  fillCommand(key: string, lease: LeaseTime, entry: Entry): Argument[] | undefined {
+  fillCommand(key: string, token: string, lease: LeaseTime, entry: Entry): Argument[] | undefined {
     const [data, lifeMs, freshMs, loadMs, isAbsent, tagHeader] = entry;
     const freshUntilMs =
       lifeMs > 0 && freshMs > 0 ? endOnServer(lease, this.#parts.leaseNow(), freshMs) : undefined;
     if (!this.#canFill || lease.record === undefined || freshUntilMs === undefined) return undefined;
+    const stamp = stampIn(token);
+    if (!this.#parts.history.confirms(key, stamp)) return undefined;
+    const ending = stamp === undefined ? '' : ` 0 l @${stamp}`;
     const tags = tagHeader === '' ? '' : `${TAGS_HEAD}${tagHeader}\n`;
-    const header = `${tags}\0nh1 ${isAbsent ? 'a' : 'v'} ${freshUntilMs} ${loadMs}\n`;
+    const header = `${tags}\0nh1 ${isAbsent ? 'a' : 'v'} ${freshUntilMs} ${loadMs}${ending}\n`;
     return ['SET', key, WithHeader.of(header, data), 'IFEQ', lease.record, 'PX', lifeMs];
   }
 

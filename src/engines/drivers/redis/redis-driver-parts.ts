@@ -31,6 +31,14 @@ export interface RedisDriverParts {
    * different servers.
    */
   readonly tags?: TagTracker | undefined;
+  /** True if the keys are spread over the primaries of a cluster. */
+  readonly isCluster?: boolean;
+  /** Returns a key for each primary. It is set if `caller` reaches all of them. */
+  readonly keysOfPrimaries?: ((deadlineMs: number) => Promise<readonly Uint8Array[]>) | undefined;
+  /** True if the application has chosen to read from this server as a replica. */
+  readonly mayLag?: boolean;
+  /** Called when the server may have begun a new history although the connection has stayed open. */
+  readonly onHistoryChanged?: () => void;
   /** The prefix that `caller` prepends to all keys. */
   readonly keyPrefix?: string;
   /** Runs a call through the circuit breaker for the server that stores a tag's key. */

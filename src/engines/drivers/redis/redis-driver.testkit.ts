@@ -52,7 +52,8 @@ export async function withDriver(
   const trustedSinceMs: number[] = [];
   const driver = createRedisDriver(
     { port: server.port, time },
-    { serializer: jsonSerializer, leaseMs, near: { kind: tracks ? 'all' : 'off' } },
+    // The check of the history is tested on real servers too.
+    { serializer: jsonSerializer, leaseMs, keepAfterFailover: true, near: { kind: tracks ? 'all' : 'off' } },
     {
       ...recordingListener(told, trustedSinceMs),
       ...{ onTrackingRefused: ({ message }: Error) => told.push(message) },

@@ -32,6 +32,8 @@ import { LeaseReplyPool } from '../lease-reply.js';
 import { tracksFromStart } from '../near-mode.js';
 import { ValueLimit } from '../value-limit.js';
 import { DirectReads } from './direct-reads.js';
+import { bareToken } from './history/history.js';
+import { doubtIn, type HistoryCall, ServerHistory, type Verdict } from './history/server-history.js';
 import { createdAtMs, LeaseTokens } from './lease-tokens.js';
 import type { LeaseWaits } from './lease-waits.js';
 import { beginWriteScript } from './lua/begin-write.js';
@@ -104,6 +106,7 @@ export class RedisDriver implements Engine {
   readonly #replies: LeaseReplyPool;
   readonly tagKeys: TagKeys;
   readonly tags: TagTracker;
+  readonly history: ServerHistory;
   readonly #tagged: TaggedReads;
   readonly #tokens: LeaseTokens;
   readonly #leaseTimes = new LeaseTimes();
@@ -129,7 +132,6 @@ export class RedisDriver implements Engine {
     this.#unused = new UnusedLeases(this.#scripts);
     this.#replies = new LeaseReplyPool(options.serializer, listener, this.#node);
     this.#tokens = new LeaseTokens(parts.time);
-    this.tagKeys = new TagKeys(parts, this.#scripts);
     this.tags =
       parts.tags ??
       new TagTracker({
@@ -145,6 +147,9 @@ export class RedisDriver implements Engine {
         },
         changed: (tag) => this.#tellInvalidated(tag),
       });
+    const checksHistory = options.keepAfterFailover !== true;
+    this.history = new ServerHistory(parts, this.#scripts, this.tags.histories, checksHistory);
+    this.tagKeys = new TagKeys(parts, this.#scripts, this.history);
     const ask: AskScript = (...read) => this.#askScript(...read);
     this.#tagged = new TaggedReads(
       this.tags,
@@ -163,6 +168,7 @@ export class RedisDriver implements Engine {
         ask,
         this.#tagged,
         unsent,
+        this.history,
       );
       if (parts.hasPlainLeases === true)
         this.#direct.plain = new PlainLeases({
@@ -172,6 +178,7 @@ export class RedisDriver implements Engine {
           times: this.#leaseTimes,
           unused: this.#unused,
           clock: this.#direct.clock,
+          history: this.history,
           leaseNow: this.#leaseNow,
           needsExactTime: () => this.tags.areUsed && parts.reportsInOrder?.() === true,
         });
@@ -220,6 +227,7 @@ export class RedisDriver implements Engine {
     deadlineMs: number,
     handler: ReadHandler<R>,
     tags?: AskedTags,
+    verdict?: Verdict,
   ): Promise<R> {
     const endMs = this.#parts.time.now() + deadlineMs;
     const answered = (answer: Answer): R | Promise<R> => {
@@ -241,6 +249,12 @@ export class RedisDriver implements Engine {
     const failed = (error: unknown): R | Promise<R> => {
       const header = tagHeaderIn(error);
       if (header !== undefined) return this.#tagged.read(header, key, mode, endMs, handler);
+      const doubt = doubtIn(error);
+      if (doubt !== undefined)
+        return this.history.judge(key, doubt, endMs).then(
+          (next) => this.#askScript(key, mode, leftMs(endMs, this.#parts.time), handler, tags, next),
+          (problem) => handler.onError(problem),
+        );
       if (newToken !== undefined) this.#unused.requestFailed(key, newToken, error);
       return handler.onError(error);
     };
@@ -251,6 +265,7 @@ export class RedisDriver implements Engine {
       leaseMsOf(mode, this.#leaseMs),
     ];
     if (tags !== undefined) args.push(...tagArguments(tags));
+    args.push(...this.history.argumentsFor(key, verdict));
     const takeAll = (reply: Reply<unknown>): R => {
       this.#takeLeaseTime(key, reply, typeof mode === 'object' ? undefined : newToken);
       return take(reply);
@@ -270,8 +285,8 @@ export class RedisDriver implements Engine {
     const [serverUs] = reply.splice(3);
     if (typeof token !== 'string' || typeof serverUs !== 'number') return;
     const record =
-      token === unshared
-        ? this.#direct?.plain?.grantedByScript(key, token, serverUs, Number(leaseMs))
+      bareToken(token) === unshared
+        ? this.#direct?.plain?.grantedByScript(key, unshared, serverUs, Number(leaseMs))
         : undefined;
     const receivedMs = this.#leaseNow();
     this.#leaseTimes.add(token, { serverUs, receivedMs, tripMs: receivedMs - createdAtMs(token), record });
@@ -326,7 +341,10 @@ export class RedisDriver implements Engine {
   ): Promise<boolean> {
     const { time } = this.#parts;
     const endMs = time.now() + deadlineMs;
-    const tags = await this.#openTags(key, payload, endMs, this.#timeForTags(lease));
+    const tags = await this.#scripts.unsent.add(
+      key,
+      this.tags.openForLoad(payload.tags, lifeMsOf(payload), endMs, this.#timeForTags(lease)),
+    );
     if (tags.unchangedSinceMs > createdAtMs(token)) {
       // While the slot is migrating, the load lease may be on another node. The router must see that redirection.
       await this.#release(key, token, '', 0, leftMs(endMs, time));
@@ -351,9 +369,11 @@ export class RedisDriver implements Engine {
       if (isStored) this.#fills.add(key, token, sentMs);
       return isStored;
     };
-    const command = lease && this.#direct?.plain?.fillCommand(key, lease, entry);
+    const command = lease && this.#direct?.plain?.fillCommand(key, token, lease, entry);
     if (command === undefined)
-      return this.#write(fillScript, key, [token, ...entry], deadlineMs, FILL, (count) => noted(count === 1));
+      return this.#underLease(key, token, deadlineMs, (last, ms) =>
+        this.#write(fillScript, key, [token, ...entry, ...last], ms, FILL, (count) => noted(count === 1)),
+      );
     const take = (reply: Reply): boolean => {
       this.waits.changed(key);
       return noted(reply !== null);
@@ -383,7 +403,7 @@ export class RedisDriver implements Engine {
     if (tags.length === 0) return this.#release(key, token, message, errorMs, deadlineMs);
     // With a lifetime of 0, the keys of the tags would never expire.
     const opened = await this.tags
-      .open(tags, Math.max(1, wholeMs(errorMs)), endMs, lease)
+      .openForLoad(tags, Math.max(1, wholeMs(errorMs)), endMs, lease)
       .catch(() => undefined);
     const isCurrent = opened !== undefined && opened.unchangedSinceMs <= createdAtMs(token);
     const isShared = isCurrent && message !== '' && Buffer.byteLength(opened.header) <= MAX_ERROR_TAGS_BYTES;
@@ -392,19 +412,20 @@ export class RedisDriver implements Engine {
   }
 
   #release(key: string, token: string, error: string, errorMs: number, deadlineMs: number): Promise<boolean> {
-    const args = [token, error, wholeMs(errorMs)];
+    const args = [error, wholeMs(errorMs)];
     const failed = (problem: unknown): never => {
       this.#unused.releaseFailed(key, token, problem);
       throw problem;
     };
-    return this.#write(failScript, key, args, deadlineMs).catch(failed);
+    return this.#writeUnderLease(failScript, key, token, args, deadlineMs).catch(failed);
   }
 
   async renew(key: string, token: string, deadlineMs: number): Promise<boolean> {
     this.#leaseTimes.renewed(token);
-    const args = [token, this.#leaseMs];
-    const take = (reply: Reply): number => this.#counted(key, reply, RENEWAL);
-    return (await this.#scripts.run(renewScript, key, args, { deadlineMs, take })) === 1;
+    const take = (reply: Reply): boolean => this.#counted(key, reply, RENEWAL) === 1;
+    return this.#underLease(key, token, deadlineMs, (last, ms) =>
+      this.#scripts.run(renewScript, key, [token, this.#leaseMs, ...last], { deadlineMs: ms, take }),
+    );
   }
 
   put(key: string, payload: Payload, deadlineMs: number): Promise<void> {
@@ -414,8 +435,10 @@ export class RedisDriver implements Engine {
   async #put(key: string, payload: Payload, deadlineMs: number): Promise<void> {
     const { time } = this.#parts;
     const endMs = time.now() + deadlineMs;
-    const tags = hasTags(payload) ? await this.#openTags(key, payload, endMs) : undefined;
-    const args = entryOf(payload, tags);
+    const tags = hasTags(payload)
+      ? await this.#scripts.unsent.add(key, this.tags.open(payload.tags, lifeMsOf(payload), endMs))
+      : undefined;
+    const args = [...entryOf(payload, tags), ...this.history.putArguments];
     await this.#write(
       putScript,
       key,
@@ -434,7 +457,7 @@ export class RedisDriver implements Engine {
   }
 
   removeIfLeased(key: string, token: string, deadlineMs: number): Promise<boolean> {
-    return this.#write(removeIfLeasedScript, key, [token], deadlineMs);
+    return this.#writeUnderLease(removeIfLeasedScript, key, token, [], deadlineMs);
   }
 
   markStale(key: string, deadlineMs: number): Promise<boolean> {
@@ -442,18 +465,12 @@ export class RedisDriver implements Engine {
     return this.#write(markStaleScript, key, [], deadlineMs, INVALIDATION);
   }
 
-  async force(key: string, deadlineMs: number): Promise<string | undefined> {
-    const token = this.#tokens.next();
-    try {
-      return (await this.#write(forceScript, key, [token, this.#leaseMs], deadlineMs)) ? token : undefined;
-    } catch (error) {
-      this.#unused.requestFailed(key, token, error);
-      throw error;
-    }
+  force(key: string, deadlineMs: number): Promise<string | undefined> {
+    return this.#takeLease(forceScript, key, [], deadlineMs);
   }
 
   restore(key: string, token: string, deadlineMs: number): Promise<boolean> {
-    return this.#write(restoreScript, key, [token], deadlineMs);
+    return this.#writeUnderLease(restoreScript, key, token, [], deadlineMs);
   }
 
   async increment(
@@ -470,7 +487,9 @@ export class RedisDriver implements Engine {
     const add = (header: string): Promise<number> => {
       const args = [by, lifeMs, header, isEncoded ? 1 : 0, decoded?.data ?? '', decoded?.value ?? ''];
       return this.#tagged.write(leftMs(endMs, time), (compared, ms) =>
-        this.#write(incrementScript, key, [...args, ...compared], ms, PLAIN_WRITE, Number),
+        this.history.run(key, ms, (last, left) =>
+          this.#write(incrementScript, key, [...args, ...compared, ...last], left, PLAIN_WRITE, Number),
+        ),
       );
     };
     try {
@@ -483,16 +502,27 @@ export class RedisDriver implements Engine {
     }
   }
 
-  async beginWrite(key: string, deadlineMs: number): Promise<string | undefined> {
+  beginWrite(key: string, deadlineMs: number): Promise<string | undefined> {
+    return this.#takeLease(beginWriteScript, key, [MAX_WRITERS], deadlineMs);
+  }
+
+  /** Runs a script that changes a key, and whose reply has the token in second place if it has granted a load lease. */
+  async #takeLease(
+    script: LuaScript,
+    key: string,
+    more: readonly Argument[],
+    deadlineMs: number,
+  ): Promise<string | undefined> {
     const token = this.#tokens.next();
     const granted = (reply: Reply<string>): string | undefined => {
       this.waits.changed(key);
-      return Array.isArray(reply) && reply[1] === token ? token : undefined;
+      this.#parts.own?.answered();
+      return Array.isArray(reply) && typeof reply[1] === 'string' ? reply[1] : undefined;
     };
-    const args = [token, this.#leaseMs, MAX_WRITERS];
+    const args = [token, this.#leaseMs, ...more, ...this.history.argumentsFor(key)];
     const options = { deadlineMs, decode: utf8Text, take: granted };
     try {
-      return await this.#scripts.run(beginWriteScript, key, args, options);
+      return await this.#scripts.run(script, key, args, options);
     } catch (error) {
       this.#unused.requestFailed(key, token, error);
       return this.#writeFailed(key, error);
@@ -566,12 +596,14 @@ export class RedisDriver implements Engine {
     this.#direct?.clock.disconnected();
     this.#direct?.plain?.disconnected();
     this.tagKeys.disconnected();
+    this.history.disconnected();
     this.tags.reported(undefined);
     this.waits.changed(undefined);
   }
 
   close(): void {
     this.waits.close();
+    this.history.close();
     this.#parts.close();
   }
 
@@ -579,8 +611,28 @@ export class RedisDriver implements Engine {
     this.#options.barriers?.raiseFor(name, this.tags.barrierKey);
   }
 
-  #openTags(key: string, payload: TaggedPayload, endMs: number, lease?: LeaseTime): Promise<OpenTags> {
-    return this.#scripts.unsent.add(key, this.tags.open(payload.tags, lifeMsOf(payload), endMs, lease));
+  /** Runs a script whose first argument is a token. A load lease from an earlier history is released instead. */
+  #underLease(key: string, token: string, deadlineMs: number, call: HistoryCall<boolean>): Promise<boolean> {
+    return this.history.run(key, deadlineMs, call, {
+      ageMs: () => this.#leaseNow() - createdAtMs(token),
+      refuse: () => {
+        this.#unused.release(key, token);
+        this.waits.changed(key);
+        return false;
+      },
+    });
+  }
+
+  #writeUnderLease(
+    script: LuaScript,
+    key: string,
+    token: string,
+    args: readonly Argument[],
+    deadlineMs: number,
+  ): Promise<boolean> {
+    return this.#underLease(key, token, deadlineMs, (last, ms) =>
+      this.#write(script, key, [token, ...args, ...last], ms),
+    );
   }
 
   /** Runs a script that replies with a number. By default, it resolves to true if that is 1. */

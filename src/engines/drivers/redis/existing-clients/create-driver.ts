@@ -9,6 +9,7 @@ import { PolledWaits } from '../lease-waits.js';
 import { refuseNodes } from '../lua/lua-script.js';
 import { RedisDriver } from '../redis-driver.js';
 import type { GuardTag } from '../redis-driver-parts.js';
+import { readSlots } from './cluster-scan.js';
 import type { ClientCaller } from './existing-client-caller.js';
 
 const READY_MS = 2_000;
@@ -22,10 +23,17 @@ export function createExistingClientDriver(
   guardTag?: GuardTag,
 ): RedisDriver {
   const random = createRandom();
+  const keysOfPrimaries = async (deadlineMs: number): Promise<Uint8Array[]> => {
+    const slots = await readSlots(caller.withoutPrefix, deadlineMs);
+    const keys = slots.keysWith(Buffer.from(caller.keyPrefix + (options.barriers?.prefix ?? '')));
+    return [...keys.values()].map((key) => key.subarray(Buffer.byteLength(caller.keyPrefix)));
+  };
   const driver = new RedisDriver(
     {
       caller,
       readsDirectly: caller.isOfOneServer,
+      isCluster: caller.isCluster,
+      keysOfPrimaries: caller.isCluster ? keysOfPrimaries : undefined,
       time,
       guardTag,
       keyPrefix: caller.keyPrefix,

@@ -79,6 +79,10 @@ export class ClientCaller implements CommandSender {
     return !this.#client.isCluster && this.#client.events !== undefined;
   }
 
+  get isCluster(): boolean {
+    return this.#client.isCluster;
+  }
+
   get isReady(): boolean {
     return this.#client.isReady;
   }

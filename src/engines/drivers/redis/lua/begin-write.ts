@@ -1,3 +1,4 @@
+import { serverHistory, stampToken } from './history.js';
 import { luaScript } from './lua-script.js';
 import { openKey } from './open-key.js';
 import { saveKey } from './save-key.js';
@@ -9,6 +10,8 @@ import { saveKey } from './save-key.js';
  */
 export const beginWriteScript = luaScript(
   openKey,
+  serverHistory,
+  stampToken,
   saveKey,
   `
 local token, leaseMs = ARGV[1], tonumber(ARGV[2])
@@ -24,6 +27,6 @@ if not save(true) then
   redis.call('UNLINK', key)
   isGranted = false
 end
-return {'load', isGranted and token, isGranted and leaseMs or 0}
+return {'load', isGranted and stamped(token), isGranted and leaseMs or 0}
 `,
 );

@@ -1,3 +1,4 @@
+import { checkLease } from './history.js';
 import { luaScript } from './lua-script.js';
 import { openKey } from './open-key.js';
 import { saveKey } from './save-key.js';
@@ -11,6 +12,7 @@ import { saveKey } from './save-key.js';
  */
 export const failScript = luaScript(
   openKey,
+  checkLease,
   saveKey,
   `
 local i = holderOf(ARGV[1])

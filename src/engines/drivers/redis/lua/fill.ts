@@ -1,3 +1,4 @@
+import { checkLease } from './history.js';
 import { luaScript } from './lua-script.js';
 import { openKey } from './open-key.js';
 import { saveKey } from './save-key.js';
@@ -10,11 +11,13 @@ import { saveKey } from './save-key.js';
  */
 export const fillScript = luaScript(
   openKey,
+  checkLease,
   String.raw`
 -- The usual fill has an unshared load lease and a TTL. It writes what save-key.ts would, without defining its functions.
 if record == 'l' and names[1] == ARGV[1] and ARGV[3] ~= '0' and ARGV[4] ~= '0' then
   local start = ARGV[7] == '' and MAGIC or MAGIC .. '- 0 0 0 c ' .. ARGV[7] .. '\n' .. MAGIC
-  text = start .. (ARGV[6] == '1' and 'a ' or 'v ') .. (now + ARGV[4]) .. ' ' .. ARGV[5] .. '\n' .. ARGV[2]
+  local ending = leaseStamp and ' 0 l @' .. leaseStamp .. '\n' or '\n'
+  text = start .. (ARGV[6] == '1' and 'a ' or 'v ') .. (now + ARGV[4]) .. ' ' .. ARGV[5] .. ending .. ARGV[2]
   redis.call('SET', key, text, 'PXAT', now + ARGV[3])
   redis.pcall('EXISTS', key)
   return 1
@@ -30,7 +33,7 @@ if record == 'c' then
   return 0
 end
 record, names, stops = '-', {}, {}
-setEntry(ARGV[2], ARGV[3], ARGV[4], ARGV[5], ARGV[6], ARGV[7])
+setEntry(ARGV[2], ARGV[3], ARGV[4], ARGV[5], ARGV[6], ARGV[7], leaseStamp)
 save()
 return 1
 `,

@@ -1,15 +1,18 @@
+import { checkLease, serverHistory, stampToken } from './history.js';
 import { luaScript } from './lua-script.js';
 import { openKey } from './open-key.js';
 import { saveKey } from './save-key.js';
 
 /**
- * The equivalent of LEASE.FORCE. It returns 1 if it has granted the load lease, whose name then ends with the time until
- * which the entry was fresh. Otherwise, it behaves like mark-stale.ts.
+ * The equivalent of LEASE.FORCE. It returns 'load' and the token if it has granted the load lease, whose name then ends with the time
+ * until which the entry was fresh. Otherwise, it behaves like mark-stale.ts, and returns 0.
  *
  * The arguments are the token and the duration of the load lease.
  */
 export const forceScript = luaScript(
   openKey,
+  serverHistory,
+  stampToken,
   saveKey,
   `
 if alien then return alien end
@@ -19,7 +22,7 @@ void()
 local isGranted = isFresh and record == '-'
 if isGranted then record, names, stops = 'l', {ARGV[1] .. '/' .. fresh}, {now + tonumber(ARGV[2])} end
 if isFresh then fresh = now end
-if save(true) then return isGranted and 1 or 0 end
+if save(true) then return isGranted and {'load', stamped(ARGV[1])} or 0 end
 redis.call('UNLINK', key)
 return 0
 `,
@@ -31,6 +34,7 @@ return 0
  */
 export const restoreScript = luaScript(
   openKey,
+  checkLease,
   saveKey,
   `
 local i = holderOf(ARGV[1])

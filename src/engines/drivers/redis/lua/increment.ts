@@ -1,4 +1,5 @@
 import { compareTags } from './apply-tag-changes.js';
+import { checkValue, serverHistory } from './history.js';
 import { luaScript } from './lua-script.js';
 import { openKey, readValue } from './open-key.js';
 import { saveKey } from './save-key.js';
@@ -16,13 +17,15 @@ export const UNOPENED_TAGS = 'UNOPENED';
  *   2, 3  The TTL and tag header of a new counter. With UNOPENED_TAGS, a missing counter yields an error of that name.
  *   4     1 if the cache does not serialize integers as decimal digits. This applies to values with a load duration.
  *   5, 6  One such value and the integer that it represents, or empty strings if none is known.
- *   7...  The arguments of apply-tag-changes.ts.
+ *   7...  The arguments of apply-tag-changes.ts and history.ts.
  */
 export const incrementScript = luaScript(
   openKey,
   readValue,
   saveKey,
   compareTags(7),
+  serverHistory,
+  checkValue('false'),
   `
 if alien then return alien end
 local isNew = kind ~= 'v' or (fresh > 0 and fresh <= now)

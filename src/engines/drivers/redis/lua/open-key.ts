@@ -21,6 +21,12 @@
  *         | when the entry becomes stale, or 0 if it is fresh until it expires
  *         the kind of entry
  *
+ * The header of an entry can end with `@` and the stamp of the history in which it was loaded (see ../history/history.ts). The
+ * stamp is empty if the entry was stored without a load. If there is no lease record, an empty one comes first, so that
+ * released libraries skip the stamp:
+ *
+ *   \0nh1 v 1764041158000 42 0 l @4103958217730462\n{"name":"Ada"}
+ *
  * If a value has tags, a tag header comes before the header shown above (see ../tags/tag-format.ts).
  *
  * The later parts of a script can use these local variables:
@@ -31,6 +37,7 @@
  *   ends                when the entry expires, or 0 for never
  *   hasOwnLifetime      true if `ends` is the expiry time of the key itself
  *   value               the value after `readValue` has run, or false if there is none
+ *   stamp               the stamp of the entry, or nil if the header has no `@`
  *   tags                the tag header, or an empty string
  *   record              the letter of the lease record, or '-' if there is none
  *   names, stops        the tokens and their expiry times
@@ -78,6 +85,9 @@ if exists then
     kind, fresh, load, gone, record, words, at = k, tonumber(f), tonumber(l), tonumber(g), r, w, behind
   end
 end
+
+local stamp = string.match(words, '@(%d*)$')
+if string.sub(words, 1, 1) == '@' then record = '-' end
 
 local ends, hasOwnLifetime = gone, gone == 0
 if kind ~= '-' then

@@ -1,5 +1,6 @@
 import { SHARED_PERIODS } from '../../../../store/index.js';
 import { compareTags } from './apply-tag-changes.js';
+import { checkValue, serverHistory, stampToken } from './history.js';
 import { luaScript } from './lua-script.js';
 import { openKey, readValue } from './open-key.js';
 import { saveKey } from './save-key.js';
@@ -15,7 +16,7 @@ export function holderOf(token: string): number {
 
 /**
  * The equivalent of LEASE.GET. The arguments are the `ReadMode`, the token, the duration of the load
- * lease, and the arguments of apply-tag-changes.ts. For a `SharedLease`, the mode is the number of milliseconds after
+ * lease, and the arguments of apply-tag-changes.ts and history.ts. For a `SharedLease`, the mode is the number of milliseconds after
  * which the load lease is shared. A reader that shares a load lease receives the token `FIRST/OWN`: the first part
  * identifies the load lease, and the second records when this reader's load began.
  *
@@ -32,6 +33,8 @@ if alien then return alien end
 local mode, token, leaseMs = ARGV[1], ARGV[2], tonumber(ARGV[3])
 `,
   compareTags(4),
+  serverHistory,
+  checkValue("mode ~= 'look'"),
   `
 -- The time until the entry becomes stale or expires. It is -1 for never, and 0 if the entry is already stale.
 local freshMs = 0
@@ -59,6 +62,7 @@ if record ~= '-' and last > now then
   return {'stale', value, now - fresh, load, last - now, false, holder}
 end
 `,
+  stampToken,
   String.raw`
 local shareMs = tonumber(mode)
 local nowUs = not clock.err and clock[1] * 1000000 + clock[2] or nil
@@ -67,7 +71,7 @@ if not exists and not shareMs then
   local stop = tostring(now + leaseMs)
   if not redis.pcall('SET', key, MAGIC .. '- 0 0 0 l ' .. token .. ' ' .. stop .. '\n', 'PXAT', stop).err then
     redis.pcall('EXISTS', key)
-    return {'load', token, leaseMs, nowUs}
+    return {'load', stamped(token), leaseMs, nowUs}
   end
 end
 `,
@@ -86,9 +90,9 @@ end
 local isGranted, refusal = save(true)
 -- The READONLY error is passed on, because the client may still be connected to a former primary.
 if kind == '-' and not isGranted and string.find(refusal.err, 'READONLY', 1, true) then return refusal end
-if kind == '-' then return {'load', isGranted and token, isGranted and leaseMs or 0, nowUs} end
+if kind == '-' then return {'load', isGranted and stamped(token), isGranted and leaseMs or 0, nowUs} end
 -- An early refresh is pointless if its result cannot be stored.
 if isFresh and not isGranted then return {'hit', value, freshMs, load} end
-return {'refresh', value, isFresh and 0 or now - fresh, load, isGranted and token}
+return {'refresh', value, isFresh and 0 or now - fresh, load, isGranted and stamped(token)}
 `,
 );

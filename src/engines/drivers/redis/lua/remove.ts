@@ -1,3 +1,4 @@
+import { checkLease } from './history.js';
 import { luaScript } from './lua-script.js';
 import { openKey } from './open-key.js';
 import { saveKey } from './save-key.js';
@@ -7,8 +8,8 @@ import { saveKey } from './save-key.js';
  * the header.
  */
 const removePlainValue = String.raw`
-local head = redis.pcall('GETRANGE', KEYS[1], '0', '39')
-if head == '' or (type(head) == 'string' and string.find(head, '^%znh1 [va] %d+ %d+\n')) then
+local head = redis.pcall('GETRANGE', KEYS[1], '0', '63')
+if head == '' or (type(head) == 'string' and string.find(head, '^%znh1 [va] %d+ %d+ ?0? ?l? ?@?%d*\n')) then
   local key = KEYS[1]
   -- As in open-key.ts, an entry is gone in the millisecond in which it expires.
   local hasExpired = redis.call('PTTL', key) == 0
@@ -37,6 +38,7 @@ export const removeScript = luaScript(removePlainValue, openKey, saveKey, remove
 /** The equivalent of LEASE.DEL, whose argument is the token. */
 export const removeIfLeasedScript = luaScript(
   openKey,
+  checkLease,
   saveKey,
   `
 if record == 'c' or holderOf(ARGV[1]) == 0 then return 0 end

@@ -1,3 +1,4 @@
+import { checkLease } from './history.js';
 import { luaScript } from './lua-script.js';
 import { openKey } from './open-key.js';
 import { saveKey } from './save-key.js';
@@ -5,6 +6,7 @@ import { saveKey } from './save-key.js';
 /** The equivalent of LEASE.RENEW. It takes the token and the new duration, and returns 0 if the token is not valid. */
 export const renewScript = luaScript(
   openKey,
+  checkLease,
   saveKey,
   `
 local i = holderOf(ARGV[1])

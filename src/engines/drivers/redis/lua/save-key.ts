@@ -54,10 +54,10 @@ local function void()
 end
 
 -- Sets the entry. For lifetimeMs and freshMs, 0 means forever. If there are no tags, tagHeader is '' or nil.
-local function setEntry(bytes, lifetimeMs, freshMs, loadMs, isAbsent, tagHeader)
+local function setEntry(bytes, lifetimeMs, freshMs, loadMs, isAbsent, tagHeader, newStamp)
   kind, value, hasOwnLifetime, alien = 'v', bytes, false, false
   if isAbsent == '1' then kind = 'a' end
-  tags = tagHeader or ''
+  tags, stamp = tagHeader or '', newStamp
   ends, fresh, load = tonumber(lifetimeMs), tonumber(freshMs), tonumber(loadMs)
   if ends > 0 then ends = now + ends end
   if fresh > 0 then fresh = now + fresh end
@@ -99,6 +99,7 @@ local function save(mayFail)
       header = header .. ' ' .. gone .. ' ' .. record
       for i = 1, #names do header = header .. ' ' .. names[i] .. ' ' .. stops[i] end
     end
+    if kind ~= '-' and stamp then header = header .. (record == '-' and ' 0 l @' or ' @') .. stamp end
     text = header .. '\n' .. text
   end
   if kind ~= '-' and tags ~= '' then text = MAGIC .. '- 0 0 0 c ' .. tags .. '\n' .. text end

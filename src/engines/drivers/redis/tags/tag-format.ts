@@ -12,6 +12,9 @@
  * A generation that a change has created ends with `~` and the microseconds within the millisecond of that change, if the
  * server lets scripts read its clock. Released libraries add no such suffix, and treat it as a part of the generation.
  *
+ * In a cluster, a loaded value also records the history of each tag's server (see ../history/history.ts). The stamp is a part of
+ * the count, in a way that leaves the number unchanged for released libraries: "0eSTAMP", or "2.0000000000000000STAMP".
+ *
  * A read compares the tag header with the current states:
  * - If a tag is missing or has another generation, the value counts as deleted.
  * - If a tag has been expired after the header was written, the value is stale. It became stale at the first such
@@ -22,12 +25,16 @@
  * Versions of this library that do not support tags read a tag header as "no entry", and load the value again.
  */
 
+import { STAMP_DIGITS } from '../history/history.js';
+
 /** The marker at the start of a tag's state. A value that has tags starts with the same marker. */
 export const TAGS_HEAD = '\0nh1 - 0 0 0 c ';
 /** The first four bytes of every header, "\0nh1", as a little-endian integer. */
 export const MAGIC = 0x31686e00;
 export const MAX_EXPIRIES = 8;
 export const US_PER_MS = 1_000;
+/** The digits that follow these are lost when a positive integer is parsed. */
+const NO_FRACTION = '.0000000000000000';
 const NEWLINE = 0x0a;
 /** The character '['. */
 const TAG_LIST = 0x5b;
@@ -38,6 +45,8 @@ export interface TagState {
   readonly changedMs: number;
   readonly expiries: number;
   readonly expiredMs: readonly number[];
+  /** In a cluster, the `id` of the history of the tag's server, or '?' if it is unknown. */
+  readonly historyId?: string;
 }
 
 /** The state of a tag as it is recorded in the tag header of a value. */
@@ -45,6 +54,7 @@ export interface StoredTag {
   readonly tag: string;
   readonly generation: string;
   readonly expiries: number;
+  readonly stamp?: string | undefined;
 }
 
 /** Parses the content of a tag's key. Returns undefined if the key is missing or was written by another program. */
@@ -71,15 +81,22 @@ export function latestChangeUs({ generation, changedMs, expiries }: TagState): n
  * because it is also sent in error replies.
  */
 export function writeTagHeader(tags: readonly StoredTag[]): string {
-  const items = tags.flatMap(({ tag, generation, expiries }) => [tag, generation, expiries]);
+  const items = tags.flatMap(({ tag, generation, expiries, stamp }) => [
+    tag,
+    generation,
+    stamp === undefined ? expiries : `${expiries}${expiries === 0 ? 'e' : NO_FRACTION}${stamp}`,
+  ]);
   return JSON.stringify(items).replace(/[^!-~]/g, escaped);
 }
 
 export function readTagHeader(text: string): StoredTag[] {
   const items: (string | number)[] = JSON.parse(text);
   const tags: StoredTag[] = [];
-  for (let at = 0; at < items.length; at += 3)
-    tags.push({ tag: String(items[at]), generation: String(items[at + 1]), expiries: Number(items[at + 2]) });
+  for (let at = 0; at < items.length; at += 3) {
+    const count = items[at + 2];
+    const stored = { tag: String(items[at]), generation: String(items[at + 1]), expiries: Number(count) };
+    tags.push(typeof count === 'string' ? { ...stored, stamp: count.slice(-STAMP_DIGITS) } : stored);
+  }
   return tags;
 }
 

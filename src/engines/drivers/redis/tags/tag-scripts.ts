@@ -1,12 +1,13 @@
 /** The Lua scripts for the key of a tag. tag-format.ts describes the content of that key. */
 
 import { getString } from '../lua/get-string.js';
+import { serverHistory } from '../lua/history.js';
 import { luaScript } from '../lua/lua-script.js';
 import { serverClock } from '../lua/server-clock.js';
 import { MAX_EXPIRIES } from './tag-format.js';
 
-/** Wraps GET in a script, for clients that would send a plain GET to a replica. */
-export const readTagScript = luaScript(getString, 'return getString(KEYS[1])');
+/** Wraps GET in a script, for clients that would send a plain GET to a replica. It also returns the ID of the history. */
+export const readTagScript = luaScript(getString, serverHistory, 'return {getString(KEYS[1]), currentId()}');
 
 const begin = String.raw`
 local HEAD = '\0nh1 - 0 0 0 c '
@@ -22,7 +23,7 @@ left = generation and redis.call('PTTL', key) or 0
 `;
 
 /**
- * Ensures that the key of a tag exists, and returns its content and the server's time. The first argument is the
+ * Ensures that the key of a tag exists, and returns its content, the server's time and the ID of its history. The first argument is the
  * generation to use if the tag is new. The second is how long the key must live, where 0 means forever. The key's TTL
  * is set to twice that time, so that the TTL rarely has to be extended.
  *
@@ -46,6 +47,7 @@ text = redis.call('GET', key)
 `,
   parseTag,
   serverClock,
+  serverHistory,
   String.raw`
 -- If the key cannot be parsed, another program has written it.
 if not generation then text = new end
@@ -55,7 +57,7 @@ if wasLost or (left >= 0 and (neededMs == 0 or left < neededMs)) then
   write(text)
   redis.call('EXISTS', key)
 end
-return {text, now}
+return {text, now, currentId() or nil}
 `,
 );
 
