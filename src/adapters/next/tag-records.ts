@@ -234,7 +234,9 @@ export class TagRecords {
   async #readRecord(calls: WatchedCalls, tag: string, clock: ClockState): Promise<Reading | undefined> {
     const key = keyFor('tag', tag);
     try {
-      const record = (await calls.peek<Reading>(key))?.value;
+      const found = await calls.peek<Reading>(key);
+      // A record becomes stale when a failover may have undone its deletion.
+      const record = found?.state === 'fresh' ? found.value : undefined;
       if (clock === 'full' || record?.era === clock.era) return record;
       // If the clock is still in its era after the record was read, the record's era is an earlier one.
       if (record !== undefined && record.tick <= clock.tick)

@@ -33,6 +33,7 @@ import { tracksFromStart } from '../near-mode.js';
 import { ValueLimit } from '../value-limit.js';
 import { DirectReads } from './direct-reads.js';
 import { bareToken } from './history/history.js';
+import { LateInvalidations, type Repeat } from './history/late-invalidations.js';
 import { doubtIn, type HistoryCall, ServerHistory, type Verdict } from './history/server-history.js';
 import { createdAtMs, LeaseTokens } from './lease-tokens.js';
 import type { LeaseWaits } from './lease-waits.js';
@@ -44,7 +45,7 @@ import { forgetFailureScript } from './lua/forget-failure.js';
 import { incrementScript, UNOPENED_TAGS } from './lua/increment.js';
 import { watchScript } from './lua/lease-time-left.js';
 import type { LuaScript } from './lua/lua-script.js';
-import { markStaleScript } from './lua/mark-stale.js';
+import { markLoadedStaleScript, markStaleScript } from './lua/mark-stale.js';
 import { putScript } from './lua/put.js';
 import { readScript } from './lua/read.js';
 import { removeIfLeasedScript, removeScript } from './lua/remove.js';
@@ -118,6 +119,8 @@ export class RedisDriver implements Engine {
   /** These keys are probably still missing, so they are read together with the request for a load lease. */
   readonly #deletedKeys = new RecentMap<true>(MIN_REMEMBERED_DELETES);
   readonly #valueLimit: ValueLimit;
+  /** It is undefined in a cluster. */
+  readonly #late: LateInvalidations | undefined;
 
   constructor(parts: RedisDriverParts, options: EngineOptions, listener: EngineListener) {
     this.#parts = parts;
@@ -149,7 +152,10 @@ export class RedisDriver implements Engine {
       });
     const checksHistory = options.keepAfterFailover !== true;
     this.history = new ServerHistory(parts, this.#scripts, this.tags.histories, checksHistory);
-    this.tagKeys = new TagKeys(parts, this.#scripts, this.history);
+    this.#late = parts.isCluster
+      ? undefined
+      : new LateInvalidations(this.history, this.tags.histories, parts.time);
+    this.tagKeys = new TagKeys(parts, this.#scripts, this.history, this.#late);
     const ask: AskScript = (...read) => this.#askScript(...read);
     this.#tagged = new TaggedReads(
       this.tags,
@@ -446,12 +452,14 @@ export class RedisDriver implements Engine {
       leftMs(endMs, time),
       tags === undefined ? PLAIN_WRITE : TAGGED_PUT,
     );
+    this.#late?.acknowledged(key, this.#repeatInvalidation);
   }
 
   remove(key: string, deadlineMs: number): Promise<boolean> {
     this.#raiseBarriersFor(key);
     return this.#write(removeScript, key, [], deadlineMs, INVALIDATION, (entries) => {
       this.#deletedKeys.set(key, true);
+      this.#late?.acknowledged(key, this.#repeatInvalidation);
       return entries === 1;
     });
   }
@@ -462,8 +470,16 @@ export class RedisDriver implements Engine {
 
   markStale(key: string, deadlineMs: number): Promise<boolean> {
     this.#raiseBarriersFor(key);
-    return this.#write(markStaleScript, key, [], deadlineMs, INVALIDATION);
+    return this.#write(markStaleScript, key, [], deadlineMs, INVALIDATION, (entries) => {
+      this.#late?.acknowledged(key, this.#repeatInvalidation);
+      return entries === 1;
+    });
   }
+
+  readonly #repeatInvalidation: Repeat = async (key, deadlineMs) => {
+    await this.#write(markLoadedStaleScript, key, [], deadlineMs, INVALIDATION);
+    this.#tellInvalidated(key);
+  };
 
   force(key: string, deadlineMs: number): Promise<string | undefined> {
     return this.#takeLease(forceScript, key, [], deadlineMs);
@@ -517,6 +533,7 @@ export class RedisDriver implements Engine {
     const granted = (reply: Reply<string>): string | undefined => {
       this.waits.changed(key);
       this.#parts.own?.answered();
+      this.#late?.acknowledged(key, this.#repeatInvalidation);
       return Array.isArray(reply) && typeof reply[1] === 'string' ? reply[1] : undefined;
     };
     const args = [token, this.#leaseMs, ...more, ...this.history.argumentsFor(key)];
@@ -588,6 +605,7 @@ export class RedisDriver implements Engine {
   connected(): void {
     this.#leaseTimes.clear();
     this.#unused.connected(this.takeFills());
+    void this.#late?.connected();
   }
 
   /** Wakes all waiting readers, because no changes are reported without a connection. */

@@ -21,5 +21,6 @@ test('values and tags are read only with scripts, because the client may send an
   const options = { serializer: jsonSerializer, leaseMs: 5_000, near: { kind: 'off' } as const };
   const driver = createExistingClientDriver(new ClientCaller(client, time), options, silentListener, time);
   for (let i = 0; i < 2; i++) assert.equal((await driver.read('k', 'lease', 5_000, returnAnswer)).value, 'v');
-  assert.deepEqual(sent, ['EVAL k', 'EVAL t', 'EVALSHA k', 'EVALSHA t', 'EVALSHA k']);
+  // The first script finds out whether the server reveals its history.
+  assert.deepEqual(sent, ['EVAL k', 'EVAL k', 'EVAL t', 'EVALSHA k', 'EVALSHA t', 'EVALSHA k']);
 });

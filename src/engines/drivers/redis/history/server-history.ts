@@ -169,6 +169,11 @@ export class ServerHistory {
     return this.#scripts.run(infoScript, key, [], options);
   }
 
+  /** Makes the next command read the history again. Call this when the roles in the cluster may have changed. */
+  readAgain(): void {
+    if (this.isChecked) this.#dueMs = NEVER;
+  }
+
   /** The next connection may be to a different server. */
   disconnected(): void {
     this.current = undefined;

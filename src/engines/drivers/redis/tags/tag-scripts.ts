@@ -6,8 +6,12 @@ import { luaScript } from '../lua/lua-script.js';
 import { serverClock } from '../lua/server-clock.js';
 import { MAX_EXPIRIES } from './tag-format.js';
 
-/** Wraps GET in a script, for clients that would send a plain GET to a replica. It also returns the ID of the history. */
-export const readTagScript = luaScript(getString, serverHistory, 'return {getString(KEYS[1]), currentId()}');
+/** Wraps GET in a script, for clients that would send a plain GET to a replica. If asked to, it also returns the ID of the history. */
+export const readTagScript = luaScript(
+  getString,
+  serverHistory,
+  'return currentId() and {getString(KEYS[1]), currentId()} or getString(KEYS[1])',
+);
 
 const begin = String.raw`
 local HEAD = '\0nh1 - 0 0 0 c '
