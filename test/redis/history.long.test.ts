@@ -5,6 +5,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, type TestContext, test } from 'vitest';
 import type { Cache } from '#layers/client';
 import { returnAnswer, silentListener } from '#src/engines/drivers/engine.js';
+import { READING_MS } from '#src/engines/drivers/redis/history/histories.js';
 import { jsonSerializer } from '#src/engines/values/serializer.js';
 import { ownConnections } from '../conformance/redis-world.js';
 import { SentinelServers } from '../conformance/sentinel-world.js';
@@ -101,6 +102,12 @@ class Server implements LosingServers {
     await synced(primary.port, this.port);
   }
 
+  /** Resolves when this much time has passed on the server. */
+  async pass(ms: number): Promise<void> {
+    await call(this.port, 'SET', 'timer', '', 'PX', ms);
+    await eventually(async () => (await call(this.port, 'EXISTS', 'timer')) === '0', 'time has passed', POLL);
+  }
+
   promote(): Promise<unknown> {
     return call(this.port, 'REPLICAOF', 'NO', 'ONE');
   }
@@ -181,7 +188,7 @@ for (const program of ['valkey-server', 'redis-server']) {
       await replica.follow(server);
       const cache = await open('a:');
       assert.equal(await cache.get('key'), 'kept');
-      await store(cache, 'key', 'loaded again', []);
+      await store(cache, 'key', 'loaded again');
       assert.equal((await cache.peek('key'))?.value, 'kept');
     });
 
@@ -210,12 +217,7 @@ for (const program of ['valkey-server', 'redis-server']) {
         const open = opener(t, { url: replica.url });
         const early = await open(prefix);
         assert.equal(await early.getOrLoad('first', failing, { staleIfError: '1h' }), 'old');
-        await call(replica.port, 'SET', 'timer', '', 'PX', 600);
-        await eventually(
-          async () => (await call(replica.port, 'EXISTS', 'timer')) === '0',
-          'time has passed',
-          POLL,
-        );
+        await replica.pass(600);
         await assert.rejects((await open(prefix)).getOrLoad('second', failing, { staleIfError: '500ms' }));
 
         // The record of the promotion affects only grace periods.
@@ -273,6 +275,23 @@ for (const program of ['valkey-server', 'redis-server']) {
         assert.ok(await becomesTrue(areGone, NOTICE));
         assert.deepEqual(await early.getMany(['session', 'set later']), ['kept', 'kept']);
       });
+    });
+
+    test('slow loads are stored behind a proxy that reports another replication ID than the scripts see', async (t) => {
+      const server = await Server.start(t, program);
+      const rewrite = (chunk: Buffer): string =>
+        chunk.toString('latin1').replace(/(master_replid|run_id):\w{8}/g, '$1:12345678');
+      const proxy = await TcpProxy.start(server.port, {
+        relay: (client) => ({ onServerData: (chunk) => client.write(rewrite(chunk), 'latin1') }),
+      });
+      t.onTestFinished(() => proxy.stop());
+      const cache = await opener(t, { url: `redis://127.0.0.1:${proxy.port}` })('a:');
+      const slowly = () => server.pass(READING_MS).then(() => 'stored');
+      for (let attempt = 0; attempt < 2; attempt++) {
+        await cache.getOrLoad('key', slowly);
+        await cache.settled();
+      }
+      assert.equal(await cache.get('key'), 'stored');
     });
 
     test('the limit on queries holds while the cache refills', async (t) => {

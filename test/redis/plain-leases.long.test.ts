@@ -89,7 +89,7 @@ for (const [program, skip, scripts] of [
             };
             await cache.getOrLoad('same', load, options);
             await cache.settled();
-            stored.push([lease, await describeKey(/ (\d{13}) \d+(?=\n)/)]);
+            stored.push([lease, await describeKey(/ (\d{13}) \d+(?= 0 l @\d+\n)/)]);
           }
           assert.deepEqual(stored[0], stored[1]);
         }

@@ -134,7 +134,7 @@ export function connectRedis(
     heartbeat: SWAPDB_COUNT_COMMAND,
     hasMissed: (reply) => {
       // Hits in the near cache send no command that would show a new history.
-      driver.history.update('');
+      if (driver.history.current !== undefined) driver.history.update('');
       return tracking.hasSwapped(reply);
     },
     ...(own !== undefined && { isOwn: (keys) => pushProbe.pushed(keys) || own.isOwn(keys) }),

@@ -97,7 +97,7 @@ export class DirectReads {
     const { caller, time, prepare, confirmerFor } = this.parts;
     const nowMs = time.now();
     this.clock.update(nowMs);
-    this.history.update(key);
+    this.history.update(key, nowMs);
     const read = (this.#pooled.pop() ?? new DirectRead(this)) as DirectRead<R>;
     const confirmer = isNested(mode) ? undefined : confirmerFor?.(key, deadlineMs);
     read.begin(key, mode, deadlineMs, handler, nowMs, confirmer);

@@ -89,7 +89,7 @@ export class PlainLeases {
     const { clock, leaseMs, leaseNow, tokens } = this.#parts;
     if (!this.#canTake) return undefined;
     clock.update(nowMs);
-    this.#parts.history.update(key);
+    this.#parts.history.update(key, nowMs);
     const endMs = clock.latest && endOnServer(clock.latest, leaseNow(), leaseMs);
     if (endMs === undefined) return undefined;
     if (this.#parts.needsExactTime()) clock.read(nowMs);

@@ -60,9 +60,11 @@ export class ServerHistory {
   readonly #histories: Histories;
   readonly #now: () => number;
   readonly #pauses = new DoublingPauses(FIRST_PAUSE_MS, MAX_PAUSE_MS);
-  /** When the next reading is due, on the `leaseClock`. */
+  /** When the next reading is due. */
   #dueMs = NEVER;
   #readings = 0;
+  /** True if scripts see another history than the connection does, as behind a proxy that answers INFO itself. Only the latter is then used. */
+  #isProxied = false;
   /** The reading through a script that is in flight for each history. */
   readonly #lookups = new Map<string, Promise<History | undefined>>();
 
@@ -77,10 +79,8 @@ export class ServerHistory {
   }
 
   /** Reads the history if that is due. The reply arrives before that of the next command, which is for `key`. */
-  update(key: string): void {
-    if (!this.#isWanted) return;
-    const nowMs = this.#now();
-    if (nowMs < this.#dueMs) return;
+  update(key: string, nowMs = this.#parts.time.now()): void {
+    if (nowMs < this.#dueMs || !this.#isWanted) return;
     const { current } = this;
     const { caller, readsDirectly, mayLag } = this.#parts;
     // A replica can be promoted at any moment, and its connections stay open.
@@ -94,16 +94,10 @@ export class ServerHistory {
     else void caller.call(['INFO', 'replication'], { ...options, take: this.#takeId });
   }
 
-  /** Returns the history if a command that is sent now can rely on it without a check on the server. */
-  certain(key: string): History | undefined {
-    this.update(key);
-    return this.#readings === 0 ? this.current : undefined;
-  }
-
   /** Returns true if a fill under a load lease with this stamp needs no check on the server. */
   confirms(key: string, stamp: string | undefined): boolean {
     if (stamp === undefined) return true;
-    const history = this.certain(key);
+    const history = this.#certain(key);
     return history !== undefined && isStampOf(stamp, history);
   }
 
@@ -116,7 +110,8 @@ export class ServerHistory {
   /** Returns the arguments that end the call of a script with the piece `serverHistory`. */
   argumentsFor(key: string, verdict?: Verdict): readonly string[] {
     if (!this.#isWanted) return NO_ARGUMENTS;
-    const given = this.certain(key)?.stamp ?? (this.isChecked ? '?' : '');
+    const isCertain = this.#certain(key) !== undefined || (this.#isProxied && this.current !== undefined);
+    const given = (isCertain || !this.isChecked ? '' : '?') + (this.current?.stamp ?? '');
     if (verdict === undefined) return [`@${given}`];
     return [`@${given} ${verdict.doubt.present},${verdict.doubt.found} ${verdict.staleMs}`];
   }
@@ -146,7 +141,9 @@ export class ServerHistory {
 
   async judge(key: string, doubt: Doubt, endMs: number): Promise<Verdict> {
     const { present, found, highestAgeMs } = doubt;
-    const history = await this.find(key, present.slice(0, ID_DIGITS), leftMs(endMs, this.#parts.time));
+    const id = present.slice(0, ID_DIGITS);
+    this.#isProxied ||= this.current?.isPrimary === true && this.current.id !== id;
+    const history = await this.find(key, id, leftMs(endMs, this.#parts.time));
     if (history === undefined) return { doubt, staleMs: found === '' ? VALID : 0 };
     return { doubt, staleMs: await this.#histories.judge(found || undefined, highestAgeMs, history, endMs) };
   }
@@ -178,11 +175,18 @@ export class ServerHistory {
   disconnected(): void {
     this.current = undefined;
     this.isChecked = this.#isWanted;
+    this.#isProxied = false;
     this.#dueMs = NEVER;
   }
 
   close(): void {
     this.#histories.sources.delete(this.#survey);
+  }
+
+  /** Returns the history if a command that is sent now can rely on it without a check on the server. */
+  #certain(key: string): History | undefined {
+    this.update(key);
+    return this.#readings === 0 ? this.current : undefined;
   }
 
   readonly #survey = async (deadlineMs: number): Promise<(History | undefined)[]> => {
@@ -226,11 +230,12 @@ export class ServerHistory {
   #setChecked(isChecked: boolean): void {
     this.isChecked = isChecked;
     if (isChecked) this.#pauses.reset();
-    else this.#dueMs = this.#now() + this.#pauses.nextMs();
+    else this.#dueMs = this.#parts.time.now() + this.#pauses.nextMs();
   }
 
   #forget(): void {
     const wasKnown = this.current !== undefined;
+    this.#isProxied = false;
     this.current = undefined;
     this.#dueMs = NEVER;
     if (wasKnown) this.#parts.onHistoryChanged?.();

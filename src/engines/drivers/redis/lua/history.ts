@@ -2,7 +2,7 @@
  * The parts of a script that compare stamps with the server's history (see ../history/history.ts). They use the last argument:
  *
  *   @STAMP               The client knows the history.
- *   @?                   The script has to ask the server.
+ *   @? or @?STAMP        The script has to ask the server. The stamp is for services that refuse INFO in scripts.
  *   @ or no argument     Nothing is checked.
  *
  * A script cannot judge a stamp that differs, because the key may have moved here from another server. It then replies with the error
@@ -26,7 +26,9 @@ end
 
 -- Returns the first part of the present stamp, or false if nothing is checked.
 local function currentId()
-  if given == '?' then given = askForId('replication', 'master_replid') or '' end
+  if given and string.sub(given, 1, 1) == '?' then
+    given = askForId('replication', 'master_replid') or string.sub(given, 2)
+  end
   return given and given ~= '' and string.sub(given, 1, ${ID_DIGITS}) or false
 end
 
