@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import type { TestContext } from 'vitest';
 import { Random } from '#layers/base';
 import { type Cache, type CacheOptions, createCache } from '#layers/client';
-import { historyMutants } from '#src/engines/drivers/redis/history/history-mutants.testkit.js';
+import { historyMutants } from '#src/engines/drivers/redis/history-mutants.testkit.js';
 import { ioredisLibrary, nodeRedisLibrary } from '../conformance/existing-clients.js';
 import { eventually, succeeds } from '../harness/eventually.js';
 

@@ -236,8 +236,11 @@ for (const program of ['valkey-server', 'redis-server']) {
           ),
         );
         await store(caches[0], 'key', 'old');
-        for (const cache of caches)
-          await eventually(async () => (await cache.get('key')) === 'old' && cache.stats().nearHits > 0);
+        for (const cache of caches) {
+          // The default near cache begins to keep values only after thousands of reads.
+          const read = () => Promise.all(Array.from({ length: 500 }, () => cache.get('key')));
+          await eventually(() => read().then(() => cache.stats().nearHits > 0), 'the value is near', POLL);
+        }
         // As a replica, it could have missed any delete.
         const unreachable = await TcpProxy.start(server.port);
         t.onTestFinished(() => unreachable.stop());

@@ -35,9 +35,9 @@ import {
 import type { HitConfirmer } from '../hit-confirmer.js';
 import { decodeValue } from '../lease-reply.js';
 import { ClockEstimate, MAX_DRIFT_MS } from './clock-estimate.js';
-import { FRESH_PER_LOAD, ID_DIGITS, STAMP_DIGITS } from './history/history.js';
 import type { ServerHistory } from './history/server-history.js';
 import type { LeaseWaits } from './lease-waits.js';
+import { FRESH_PER_LOAD, ID_DIGITS, STAMP_DIGITS } from './lua/history.js';
 import { type PendingLoad, parsePendingLoad } from './pending-load.js';
 import type { PlainLeases, PlainRequest } from './plain-leases.js';
 import type { RedisDriverParts } from './redis-driver-parts.js';

@@ -10,9 +10,6 @@
  */
 import { shortLivedTag, tagName } from '../../../keys/tag-names.pure.js';
 import { leaseClock, leftMs, type TimeSource } from '../../../time/time-source.js';
-import { RecentMap } from '../tags/recent-map.js';
-import type { AtTag } from '../tags/tag-invalidation.js';
-import type { TagKeys } from '../tags/tag-keys.js';
 import { type History, isStampOf } from './history.js';
 
 /** The verdict on something that is still valid. Any other verdict is the time for which it has been stale. */
@@ -20,27 +17,30 @@ export const VALID = -1;
 /** A reading of a server's history is relied on for this long. To hide a change, two failovers would have to fit into it. */
 export const READING_MS = 1_000;
 /** This exceeds the number of primaries that a cluster should have. */
-const MIN_REMEMBERED_HISTORIES = 2_000;
+const MAX_HISTORIES = 2_000;
 
 /** Resolves to the present histories of some servers of the cluster. */
 export type HistorySource = (deadlineMs: number) => Promise<readonly (History | undefined)[]>;
 
+/** Resolves to the time since any process first called it for a key. */
+export type FirstNotice = (key: string, deadlineMs: number) => Promise<number>;
+
 export class Histories {
   readonly sources = new Set<HistorySource>();
   readonly #cachePrefix: string;
-  readonly #at: AtTag;
+  readonly #firstNotice: FirstNotice;
   readonly #time: TimeSource;
   readonly #now: () => number;
-  readonly #byId = new RecentMap<History>(MIN_REMEMBERED_HISTORIES);
+  readonly #byId = new Map<string, History>();
   /** The requests for the time of a promotion that are in flight. */
   readonly #datings = new Map<History, Promise<void>>();
   #survey:
     | { readonly askedMs: number; readonly found: History[]; readonly done: Promise<unknown> }
     | undefined;
 
-  constructor(cachePrefix: string, at: AtTag, time: TimeSource) {
+  constructor(cachePrefix: string, firstNotice: FirstNotice, time: TimeSource) {
     this.#cachePrefix = cachePrefix;
-    this.#at = at;
+    this.#firstNotice = firstNotice;
     this.#time = time;
     this.#now = leaseClock(time);
   }
@@ -55,6 +55,8 @@ export class Histories {
     if (!history.isPrimary) return history;
     const known = this.#byId.get(history.id);
     if (known !== undefined) return known;
+    const [oldest] = this.#byId.keys();
+    if (this.#byId.size >= MAX_HISTORIES) this.#byId.delete(oldest);
     this.#byId.set(history.id, history);
     if (history.mayBePromoted) this.#datings.set(history, this.#date(history));
     return history;
@@ -106,7 +108,7 @@ export class Histories {
     try {
       // The caller may be handling a reply, or be about to send a command that has to follow ASKING.
       await undefined;
-      const ageMs = await this.#at(key, READING_MS, (keys, ms) => (keys as TagKeys).firstNotice(key, ms));
+      const ageMs = await this.#firstNotice(key, READING_MS);
       history.beganMs = Math.min(history.beganMs, this.#now() - ageMs);
     } catch {
       // The history then counts from when this process noticed it.

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
-import { readTagHeader, writeTagHeader } from '../tags/tag-format.js';
 import { type History, isStampOf, parseHistory } from './history.js';
 
 const FRESH_PRIMARY = {
@@ -57,14 +56,4 @@ test('the uptime dates a history only if the server cannot have been promoted', 
 test('a server that lacks one of the IDs has no known history', () => {
   assert.equal(historyWith({ run_id: undefined }), undefined);
   assert.equal(historyWith({ master_replid: 'none' }), undefined);
-});
-
-test('the stamp of a tag leaves its count unchanged for released libraries', () => {
-  for (const expiries of [0, 1, 2, 1_000_000])
-    for (const stamp of ['0'.repeat(16), '9'.repeat(16)]) {
-      const tags = [{ tag: 't', generation: 'g', expiries, stamp }];
-      const header = writeTagHeader(tags);
-      assert.equal(Number(JSON.parse(header)[2]), expiries);
-      assert.deepEqual(readTagHeader(header), tags);
-    }
 });

@@ -10,14 +10,8 @@
  * nothing was lost then. Since the stamps are compared with INFO, their safety depends on no clock and on no stored record.
  */
 
-/** The digits of each part of a stamp. */
-export const ID_DIGITS = 8;
-export const STAMP_DIGITS = 2 * ID_DIGITS;
-/**
- * The load duration in a header is at least this share of the period in which the value is fresh (see
- * client/freshness/early-refresh.pure.ts). That limits the age of a value.
- */
-export const FRESH_PER_LOAD = 40;
+import { ID_DIGITS, STAMP_DIGITS } from '../lua/history.js';
+
 const MS_PER_SECOND = 1_000;
 
 export interface History {

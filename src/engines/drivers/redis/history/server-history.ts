@@ -14,11 +14,11 @@ import { replyToString } from '../../../connection/reply-text.js';
 import { utf8Text } from '../../../connection/string-decoders.js';
 import { ReplyFailure } from '../../../errors/errors.js';
 import { leaseClock, leftMs } from '../../../time/time-source.js';
-import { infoScript } from '../lua/history.js';
+import { ID_DIGITS, infoScript } from '../lua/history.js';
 import type { RedisDriverParts } from '../redis-driver-parts.js';
 import type { ScriptCalls } from '../script-calls.js';
 import { type Histories, READING_MS, VALID } from './histories.js';
-import { type History, historyIdIn, ID_DIGITS, isStampOf, parseHistory } from './history.js';
+import { type History, historyIdIn, isStampOf, parseHistory } from './history.js';
 
 /** The server logs each denial, so these pauses grow as in denial-retries.ts. */
 const FIRST_PAUSE_MS = 2_000;

@@ -8,10 +8,17 @@
  * A script cannot judge a stamp that differs, because the key may have moved here from another server. It then replies with the error
  * `HISTORY PRESENT,FOUND,AGE`, and the client calls it again with ` PRESENT,FOUND VERDICT` appended to that argument.
  */
-import { FRESH_PER_LOAD, ID_DIGITS } from '../history/history.js';
 import { luaScript } from './lua-script.js';
 import { serverClock } from './server-clock.js';
 
+/** The digits of each part of a stamp. */
+export const ID_DIGITS = 8;
+export const STAMP_DIGITS = 2 * ID_DIGITS;
+/**
+ * The load duration in a header is at least this share of the period in which the value is fresh (see
+ * client/freshness/early-refresh.pure.ts). That limits the age of a value.
+ */
+export const FRESH_PER_LOAD = 40;
 /** The time of a promotion is kept for longer than ordinary values live. */
 const NOTICE_MS = 30 * 24 * 3_600_000;
 

@@ -23,3 +23,13 @@ test('a value is stale from the first expiry after it was stored, and counts as 
     staleForMs({ tag: 't', generation: 'g', expiries }, state, 100);
   assert.deepEqual([9, 8, 2, 1].map(knowing), [10, 20, 80, undefined]);
 });
+
+test('the stamp of a tag leaves its count unchanged for released libraries', () => {
+  for (const expiries of [0, 1, 2, 1_000_000])
+    for (const stamp of ['0'.repeat(16), '9'.repeat(16)]) {
+      const tags = [{ tag: 't', generation: 'g', expiries, stamp }];
+      const header = writeTagHeader(tags);
+      assert.equal(Number(JSON.parse(header)[2]), expiries);
+      assert.deepEqual(readTagHeader(header), tags);
+    }
+});

@@ -25,7 +25,7 @@
  * Versions of this library that do not support tags read a tag header as "no entry", and load the value again.
  */
 
-import { STAMP_DIGITS } from '../history/history.js';
+import { STAMP_DIGITS } from '../lua/history.js';
 
 /** The marker at the start of a tag's state. A value that has tags starts with the same marker. */
 export const TAGS_HEAD = '\0nh1 - 0 0 0 c ';

@@ -1,9 +1,9 @@
 /** Each mutant disables one of the rules that keep a restart or a failover from bringing values back. */
 import { vi } from 'vitest';
-import { TagTracker } from '../tags/tag-invalidation.js';
-import { Histories, VALID } from './histories.js';
+import { Histories, VALID } from './history/histories.js';
+import { ServerHistory } from './history/server-history.js';
 import { LateInvalidations } from './late-invalidations.js';
-import { ServerHistory } from './server-history.js';
+import { TagTracker } from './tags/tag-invalidation.js';
 
 const { run, update } = ServerHistory.prototype;
 const { openForLoad } = TagTracker.prototype;

@@ -8,10 +8,10 @@
  * A repeated invalidation of a key makes only a loaded value stale, because anything else may have been stored later.
  * In a cluster, a primary stops accepting writes as soon as it hears of its successor, so nothing is repeated there.
  */
-import { leaseClock, type TimeSource } from '../../../time/time-source.js';
-import { RecentMap } from '../tags/recent-map.js';
-import type { Histories } from './histories.js';
-import type { ServerHistory } from './server-history.js';
+import { leaseClock, type TimeSource } from '../../time/time-source.js';
+import type { Histories } from './history/histories.js';
+import type { ServerHistory } from './history/server-history.js';
+import { RecentMap } from './tags/recent-map.js';
 
 /** Up to twice this number of keys and tags is kept. */
 const MIN_REMEMBERED = 5_000;
