@@ -52,6 +52,10 @@ export async function connected(cache: Cache): Promise<void> {
   await eventually(write, 'the cache is connected', { intervalMs: 20 });
 }
 
+function isViolation(error: unknown): boolean {
+  return error instanceof assert.AssertionError && !error.message.startsWith('Timed out');
+}
+
 /** Asserts that a check passes, and that it fails with each of the mutants. */
 export async function killsMutants(
   names: readonly (keyof typeof historyMutants)[],
@@ -61,7 +65,7 @@ export async function killsMutants(
   for (const name of names) {
     const mutant = historyMutants[name]();
     try {
-      await assert.rejects(check(`${name}:`), assert.AssertionError, `The mutant ${name} has survived.`);
+      await assert.rejects(check(`${name}:`), isViolation, `The mutant ${name} has survived.`);
     } finally {
       mutant.mockRestore();
     }

@@ -4,6 +4,7 @@ import { rmSync } from 'node:fs';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, type TestContext, test } from 'vitest';
 import type { Cache } from '#layers/client';
+import { keepEverything } from '#src/client/near/working-set.testkit.js';
 import { returnAnswer, silentListener } from '#src/engines/drivers/engine.js';
 import { READING_MS } from '#src/engines/drivers/redis/history/histories.js';
 import { jsonSerializer } from '#src/engines/values/serializer.js';
@@ -17,6 +18,7 @@ import { missing, start, type TestServer } from '../harness/servers.js';
 import { skipFor } from '../harness/skip.js';
 import { TcpProxy } from '../harness/tcp-proxy.js';
 import { isFullRun } from '../harness/test-size.js';
+import { keep } from '../near-cache/confirmed-hits.testkit.js';
 import {
   clientOpeners,
   connected,
@@ -228,6 +230,7 @@ for (const program of ['valkey-server', 'redis-server']) {
     });
 
     test('near caches notice a new history while their connections stay open', async (t) => {
+      t.onTestFinished(keepEverything());
       await killsMutants(['readsHistoryOnce'], async (prefix) => {
         const server = await Server.start(t, program);
         const caches = await Promise.all(
@@ -236,11 +239,8 @@ for (const program of ['valkey-server', 'redis-server']) {
           ),
         );
         await store(caches[0], 'key', 'old');
-        for (const cache of caches) {
-          // The default near cache begins to keep values only after thousands of reads.
-          const read = () => Promise.all(Array.from({ length: 500 }, () => cache.get('key')));
-          await eventually(() => read().then(() => cache.stats().nearHits > 0), 'the value is near', POLL);
-        }
+        await keep(caches[0], 'key');
+        await eventually(() => caches[1].get('key').then(() => caches[1].stats().nearHits > 0));
         // As a replica, it could have missed any delete.
         const unreachable = await TcpProxy.start(server.port);
         t.onTestFinished(() => unreachable.stop());
