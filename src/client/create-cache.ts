@@ -80,13 +80,28 @@ export interface CacheOptions extends CacheBehavior {
    */
   readonly reads?: ReadsFrom;
   /**
+   * Keeps loaded values fresh after a restart or a failover of Redis or Valkey, although that can bring back deleted values. Set it
+   * in all processes that share the cache. It has no effect on other servers. Default: `false`.
+   */
+  readonly keepAfterFailover?: boolean | undefined;
+  /**
    * A logger for outages, failed operations and other problems, such as `console` or a pino logger. The messages are
    * rate-limited. See docs/guide/observing.md. By default, nothing is logged.
    */
   readonly logger?: CacheLogger | false | undefined;
 }
 
-const ownNames = ['url', 'nodes', 'sentinel', 'redis', 'memory', 'connection', 'reads', 'logger'] as const;
+const ownNames = [
+  'url',
+  'nodes',
+  'sentinel',
+  'redis',
+  'memory',
+  'connection',
+  'reads',
+  'keepAfterFailover',
+  'logger',
+] as const;
 
 /**
  * Creates a cache. It connects in the background, so you can use it immediately. Whenever the servers cannot be
@@ -111,7 +126,9 @@ export function createCache(where: string | CacheOptions): Cache {
   checkNames(options, ownNames, problems);
   if (options.connection !== undefined)
     checkObject('connection', options.connection, connectionNames, problems);
-  const { reads = 'primary', logger } = options;
+  const { reads = 'primary', keepAfterFailover = false, logger } = options;
+  if (typeof keepAfterFailover !== 'boolean')
+    problems.push(`keepAfterFailover must be a boolean, but is ${shown(keepAfterFailover)}.`);
   checkLogger(logger, problems);
   if (!READS_FROM.includes(reads))
     problems.push(`reads must be 'primary', 'any' or 'nearest', but is ${shown(reads)}.`);
@@ -119,7 +136,9 @@ export function createCache(where: string | CacheOptions): Cache {
   const storage = storageOf(options, problems);
   const regions = resolveRegions(options.alsoInvalidate, options.connection, storageOf, problems);
   throwProblems(problems);
-  const { startEngine, feeds, keyPrefix } = storage as Storage;
+  const { startEngine: start, feeds, keyPrefix } = storage as Storage;
+  const startEngine: Storage['startEngine'] = (listener, engineOptions) =>
+    start(listener, { ...engineOptions, keepAfterFailover });
   // Fake timers affect only a purely in-memory cache. Other caches use real time, because their servers do.
   const time = options.memory !== undefined && regions.length === 0 ? localTime : hostTime;
   const seed = createRandom().uint32();

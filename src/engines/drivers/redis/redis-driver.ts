@@ -480,7 +480,8 @@ export class RedisDriver implements Engine {
   }
 
   readonly #repeatInvalidation: Repeat = async (key, deadlineMs) => {
-    await this.#write(markLoadedStaleScript, key, [], deadlineMs, INVALIDATION);
+    const send = (): Promise<boolean> => this.#write(markLoadedStaleScript, key, [], deadlineMs, INVALIDATION);
+    await (this.#options.marks?.write(key, 'expire', deadlineMs, send) ?? send());
     this.#tellInvalidated(key);
   };
 
