@@ -76,7 +76,7 @@ export interface CacheOptions extends CacheBehavior {
   /**
    * Selects where reads go in a cluster. `'primary'` reads from the primary of the shard. `'any'` picks the primary or
    * a replica at random, and `'nearest'` picks the one with the shortest round-trip time. A replica may lag behind its
-   * primary. Default: `'primary'`.
+   * primary. With `'primary'`, reads bypass a standalone server that turns out to be a replica. Default: `'primary'`.
    */
   readonly reads?: ReadsFrom;
   /**
@@ -155,7 +155,7 @@ function storageOf(options: CacheOptions, problems: string[]): Storage | undefin
         'near cannot be used with an existing client, because the near cache needs its own connection to receive invalidations. Pass `url` instead of `redis`.',
       );
     }
-    return clientStorage(redis, problems);
+    return clientStorage(redis, reads, problems);
   }
   const serverOptions = { connection, reads };
   const address = sentinel === undefined ? url : sentinelUrlOf(sentinel, problems);

@@ -218,17 +218,6 @@ test('if the server refuses to mark the key, a forced call does not wait for an 
   );
 });
 
-test('a forced call that has waited does not trust the value of a node without a write lease', async () => {
-  const world = new CacheWorld();
-  const cache = world.cache();
-  const { load } = new Database(world);
-  const calls = [cache.getOrLoad('k', load, forceFresh), cache.getOrLoad('k', load, forceFresh)];
-  calls.push(cache.getOrLoad('k', () => 2, forceFresh));
-  await world.pass(10);
-  world.staleMs = 100;
-  assert.equal(await read(world, calls[2]), 2);
-});
-
 test('forceFresh must be a boolean, and cannot be a default', async () => {
   const cache = new CacheWorld().cache(graceful);
   await cache.getOrLoad('k', () => 1);

@@ -9,6 +9,7 @@
  *   a hit                            Return the value. If it will soon become stale, one caller refreshes it (early-refreshes.ts).
  *   a load lease for a missing key   Run the loader (run-loader.ts), and store its result (fills.ts).
  *   no answer                        Bypass the cache: run the loader once for all callers, and do not store its result.
+ *   the server may be behind         The same, but its value stands in if the loader fails (fallbacks.ts).
  *   anything else                    miss.ts waits for other processes and applies the grace periods. It may end in one of the above.
  *
  * single-flight.pure.ts decides which callers may share a load, and load-results.ts answers them. load-owner.ts ties a load to
@@ -26,6 +27,7 @@ import {
   LoadShed,
   OngoingWork,
   type ReadMode,
+  ServerBehind,
 } from '../../engines/index.js';
 import { KeyRead } from '../dispatch/key-order-dispatcher.js';
 import { refreshesEarly } from '../freshness/early-refresh.pure.js';
@@ -33,6 +35,7 @@ import { mayCallApplication, readAnswer, type Stored } from '../values/stored-va
 import { throwIfAborted } from './abort-callers.js';
 import { BlockedCallers } from './blocked-callers.js';
 import { EarlyRefreshes } from './early-refreshes.js';
+import { Fallbacks } from './fallbacks.js';
 import { joinLoad } from './join-load.js';
 import type { LoadLease } from './lease-holder.js';
 import { lineageOfHit } from './lineage.pure.js';
@@ -68,9 +71,11 @@ export class GetOrLoad {
   /** The number of in-flight reads whose reply may contain a load lease, which `close` has to release. */
   leaseRequestsInFlight = 0;
   readonly #cache: LoadServices;
+  readonly #fallbacks: Fallbacks;
 
   constructor(cache: LoadServices) {
     this.#cache = cache;
+    this.#fallbacks = new Fallbacks(cache);
     const runAlone = (load: Load<Caller>): Promise<void> =>
       this.#track(load, () => this.bypass(load, 'bypassed'));
     this.results = new LoadResults(cache, (load) => this.#startAgain(load), runAlone);
@@ -134,7 +139,7 @@ export class GetOrLoad {
   }
 
   #onMiss(load: Load<Caller>, answer: Answer, sequence: number): void {
-    const isGranted = answer.status === 'load' && answer.token !== undefined && answer.staleMs === undefined;
+    const isGranted = answer.status === 'load' && answer.token !== undefined;
     void this.#track(load, () =>
       isGranted ? this.load(load, answer) : new Miss(this, this.#cache, load, sequence).handle(answer),
     );
@@ -245,6 +250,8 @@ export class GetOrLoad {
   /** Reports the error of a read, and bypasses the cache. */
   bypassAfterError(load: Load<Caller>, error: unknown): Promise<void> | void {
     this.#cache.reporter.readError(load.key, error);
+    if (error instanceof ServerBehind)
+      for (const caller of load.callers) this.#fallbacks.offer(caller, error.answer());
     return this.bypass(load, 'unanswered');
   }
 
@@ -272,15 +279,12 @@ export class GetOrLoad {
     stored: Stored,
     sentMs: number,
   ): void {
-    const { dispatcher, local, random, reporter } = this.#cache;
+    const { local, random, reporter } = this.#cache;
     const { options } = load.request;
     reporter.counts.hits++;
     if (load.isNested) load.lineage = lineageOfHit(hit);
     else local.offerHit(load.key, stored, hit, sentMs, options);
-    // Skip the early refresh if the hit came from a partitioned primary, which could not store the new value. A value
-    // from a replica can still be refreshed, because the refresh is sent to the primary.
-    const isCutOff = hit.staleMs !== undefined && hit.node === dispatcher.engine.nodeOf(load.key);
-    const isDue = options.earlyRefresh && !isCutOff && refreshesEarly(hit.ms, hit.loadMs, random);
+    const isDue = options.earlyRefresh && refreshesEarly(hit.ms, hit.loadMs, random);
     if (isDue) this.earlyRefreshes.start(load, stored, hit.ms);
     this.results.resolve(load, ending, stored, isDue ? 'shared' : 'exclusive');
   }

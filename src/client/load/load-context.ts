@@ -6,7 +6,6 @@ import { addTags, checkLifetime, MAX_TTL_MS, type ResolvedLoadOptions } from '..
 import type { NewValue } from '../values/stored-value.js';
 import type { TagRoom } from '../values/tag-room.js';
 import type { LoadContext } from './load-request.js';
-import type { LoadStart } from './unstored-values.pure.js';
 
 /** The result of a loader. */
 export interface Loaded extends NewValue {
@@ -14,11 +13,6 @@ export interface Loaded extends NewValue {
   readonly problem?: ClientError | undefined;
   /** True if the loader has read a stale value (see nested-reads.ts). The result is not stored in that case. */
   readonly isStale?: boolean;
-  /**
-   * Records when the load started. This field is set only if no node can store the result (see
-   * unstored-values.pure.ts).
-   */
-  readonly since?: LoadStart | undefined;
 }
 
 export function isToBeStored({ value, isAbsent, ttlMs }: Loaded): boolean {

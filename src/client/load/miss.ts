@@ -15,9 +15,6 @@
  * next-step.pure.ts chooses between these steps, and freshness/stale-values.pure.ts has the rules for the two grace periods.
  * A call with `forceFresh` has neither of them, and starts differently (force-fresh.ts). A call inside a loader has no
  * `staleWhileRevalidate` (nested-reads.ts).
- *
- * A primary that is partitioned from its cluster cannot store anything. If it has no fresh value, the read falls
- * back to a value that this process loaded within the last second (unstored-values.pure.ts).
  */
 
 import { assert } from '../../base/index.js';
@@ -35,7 +32,6 @@ import { noteUnreadable } from '../values/unreadable-reports.js';
 import { MAX_AWAITED_LOADS } from './contended-keys.pure.js';
 import { hasFailureMark } from './failure-marks.js';
 import type { GetOrLoad } from './get-or-load.js';
-import { STALE } from './lineage.pure.js';
 import { batchOf } from './load-batch.js';
 import { type Caller, gracePeriodsOf, type LoadRequest, modeOf, withSoftTimeout } from './load-request.js';
 import type { LoadServices } from './load-services.js';
@@ -80,17 +76,11 @@ export class Miss {
 
   /** Handles an answer as the table at the top of this file describes. */
   handle(answer: Answer): Promise<void> | void {
-    const { fills, local, reporter, time } = this.#cache;
+    const { local, time } = this.#cache;
     const steps = this.#steps;
     const load = this.#load;
     const { key, request } = load;
     if (answer.status === 'hit') return this.#onHit(answer);
-    const unstored = fills.findUnstored(key, answer, request.options.schema);
-    if (unstored !== undefined) {
-      reporter.counts.keptHits++;
-      load.lineage = STALE;
-      return steps.results.resolve(load, 'hit', unstored);
-    }
     const stale = this.#readStale(answer);
     if (stale !== undefined && this.#mayAvoidFailingLoad(answer)) {
       if (answer.token !== undefined) void this.#cache.leases.accept(key, answer)?.release();
@@ -144,8 +134,6 @@ export class Miss {
   #onHit(hit: HitAnswer): Promise<void> | void {
     const steps = this.#steps;
     const load = this.#load;
-    // A primary that has been replaced may still have the value that `forceFresh` has marked as stale.
-    if (load.request.isForced && hit.staleMs !== undefined) return steps.bypass(load, 'bypassed');
     const stored = readAnswer(this.#cache.codec, hit, load.request.options.schema);
     if (stored !== undefined)
       return steps.serveHit(load, this.#hasWaited ? 'waited' : 'hit', hit, stored, this.#sentMs);
@@ -171,8 +159,7 @@ export class Miss {
     const load = this.#load;
     if (!load.request.options.sharesErrors) return this.#steps.bypass(load, 'bypassed');
     reporter.counts.sharedErrors++;
-    // A primary that may have been replaced does not know whether the error has been invalidated.
-    load.lineage = answer.staleMs === undefined ? { tags: answer.tags, isStale: false } : STALE;
+    load.lineage = { tags: answer.tags, isStale: false };
     const error = local.failures.loadFailed(load.key, reporter.keyOf(load.key), answer.error);
     this.#steps.results.reject(load, 'hit', error);
   }

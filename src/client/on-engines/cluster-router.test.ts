@@ -27,30 +27,28 @@ test('a primary that does not answer costs half of the deadline, and then the re
       p.hangs = true;
       return undefined;
     };
-    r.answer = () => hitAfter(7);
+    r.answer = (words) => (words.includes('COPY') ? HIT : hitAfter(7));
     const startMs = time.now();
     const { value } = await lateOutcome(stage, read());
     assert.equal(value?.value, 'v');
-    assert.equal(value.staleMs, 7);
+    assert.equal(value.staleMs, 0, 'the value must not enter a near cache');
     assert.ok(time.now() - startMs < 200, 'within the deadline');
     assert.deepEqual([p.asked.length, r.asked.length], [1, 1]);
     assert.ok(stage.told.includes('slow read'), 'the delay is reported, although the read has succeeded');
     const { unleasedHits, largestStaleMs } = engine.cluster.stats()!;
-    assert.deepEqual({ unleasedHits, largestStaleMs }, { unleasedHits: 1, largestStaleMs: 7 });
+    assert.deepEqual({ unleasedHits, largestStaleMs }, { unleasedHits: 1, largestStaleMs: 0 });
   });
 });
 
-test('if no primary answers, a miss tells the caller to load the value without storing it', async () => {
+test('if no primary answers, a replica without a read lease gives no answer', async () => {
   await withCluster(async (stage) => {
     const { p, r, read } = stage;
     p.answer = () => DOWN;
-    r.answer = () => array('miss', 3);
-    assert.equal((await outcome(read())).value?.status, 'load');
-    r.answer = () => array('stale', '"v"', 40, 0, 0, 3);
-    const { value } = await outcome(read());
-    assert.deepEqual([value?.status, value?.value, value?.ms, value?.token], ['refresh', 'v', 40, undefined]);
-    // A read that does not ask for a load lease gets the answer unchanged.
-    assert.equal((await outcome(read('look'))).value?.status, 'stale');
+    for (const answer of [hitAfter(3), array('miss', 3), array('stale', '"v"', 40, 0, 0, 3)]) {
+      r.answer = () => answer;
+      for (const mode of ['lease', 'look', 'nested'] as const)
+        assert.equal((await outcome(read(mode))).error?.code, 'BEHIND');
+    }
     r.answer = () => DOWN;
     assert.equal(((await outcome(read())).error as ReplyFailure).replyCode, 'CLUSTERDOWN');
     const asked = r.asked.length;
@@ -58,6 +56,30 @@ test('if no primary answers, a miss tells the caller to load the value without s
     assert.ok((await outcome(read('early'))).error);
     assert.equal(r.asked.length, asked);
   });
+});
+
+test('a replica that has been promoted unnoticed is asked for the load lease', async () => {
+  await withCluster(async ({ p, r, read }) => {
+    p.answer = () => DOWN;
+    r.answer = (words) => (words.includes('COPY') ? array('miss') : array('load', 'token', 5_000));
+    assert.equal((await outcome(read())).value?.token, '1:token');
+  });
+});
+
+test('`reads` lets a replica answer, but not a primary without a write lease', async () => {
+  await withCluster(
+    async (stage) => {
+      const { p, r, read } = stage;
+      p.answer = () => DOWN;
+      r.answer = () => hitAfter(7);
+      assert.equal((await outcome(read())).value?.staleMs, 7);
+      r.answer = () => array('miss', 3);
+      assert.equal((await lateOutcome(stage, read())).value?.status, 'load');
+      p.answer = () => hitAfter(7);
+      assert.equal((await lateOutcome(stage, read('primary'))).error?.code, 'BEHIND');
+    },
+    { reads: 'any' },
+  );
 });
 
 test('a redirection is followed at once, and its sender is asked for the topology', async () => {
@@ -97,7 +119,7 @@ test('after a planned failover, the load lease is requested from the new primary
   });
 });
 
-test('a hit from a primary that has just lost its write lease waits for the successor, and is served if none appears', async () => {
+test('a hit from a primary that has just lost its write lease waits for the successor, and is withheld if none appears', async () => {
   await withCluster(async (stage) => {
     const { cluster, p, r, read, engine, time } = stage;
     p.answer = () => hitAfter(5);
@@ -108,10 +130,10 @@ test('a hit from a primary that has just lost its write lease waits for the succ
     assert.equal((await reading).value?.status, 'load');
     // No other node has taken over, so the primary is merely cut off.
     r.answer = () => hitAfter(5);
-    assert.equal((await lateOutcome(stage, read())).value?.status, 'hit', 'when the deadline is over');
-    time.advance(300);
-    assert.equal((await outcome(read())).value?.status, 'hit', 'at once');
-    assert.equal(engine.cluster.stats()?.unleasedHits, 2);
+    assert.equal((await lateOutcome(stage, read())).error?.code, 'BEHIND', 'when the deadline is over');
+    time.advance(1_000);
+    assert.equal((await outcome(read())).error?.code, 'BEHIND', 'at once');
+    assert.equal(engine.cluster.stats()?.unleasedHits, 0);
   });
 });
 

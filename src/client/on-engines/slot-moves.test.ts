@@ -383,7 +383,7 @@ for (const keys of [[KEY], [KEY, 'unmoved']])
     });
   });
 
-test('a value that is built from a cached error is not stored if that comes from a node without its write lease', async () => {
+test('a loader does not receive a cached error from a node without its write lease', async () => {
   await withTwoShards(async (stage) => {
     const { p } = stage;
     const errors: Record<string, string> = {
@@ -394,13 +394,9 @@ test('a value that is built from a cached error is not stored if that comes from
     await withCache(stage, { errorTtl: '1s' }, async (cache) => {
       for (const key of Object.keys(errors)) {
         const render = (): Promise<unknown> => cache.getOrLoad(key, () => 1).catch(({ code }) => code);
-        assert.equal(await cache.getOrLoad(`page:${key}`, render), 'LOAD_FAILED');
+        const { value } = await lateOutcome(stage, cache.getOrLoad(`page:${key}`, render));
+        assert.equal(value, key === 'current' ? 'LOAD_FAILED' : 1);
       }
-      await lateOutcome(stage, cache.settled());
-      const filled = p.asked
-        .filter((line) => line.startsWith('LEASE.FILL'))
-        .map((line) => line.split(' ')[1]);
-      assert.deepEqual(filled, ['page:current']);
     });
   });
 });

@@ -107,17 +107,6 @@ test("a caller that shares another part's read receives only a value that its ow
   }
 });
 
-test('a value that is kept during a partition is checked too', async () => {
-  const world = new CacheWorld();
-  const { cache } = cacheIn(world);
-  world.staleMs = 5_000;
-  await cache.getOrLoad('user:7', () => oldUser);
-  await settle();
-  world.memory.store.flush(0);
-  assert.deepEqual(await cache.getOrLoad('user:7', loadNew), oldUser);
-  assert.deepEqual(await cache.part('user:', { schema: NewUser }).getOrLoad(7, loadNew), newUser);
-});
-
 test('many processes replace an outdated value with one load', async () => {
   const world = new CacheWorld();
   world.answerMs = 1;

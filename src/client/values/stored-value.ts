@@ -287,10 +287,6 @@ export function sentenceOf(error: unknown): string {
   return /[.?!]$/.test(message) ? message : `${message}.`;
 }
 
-export function storedAs({ serializer }: ValueCodec, { data, isAbsent }: Payload): Stored {
-  return isAbsent ? new Parsed(undefined) : new Decoded(asRead(serializer, data), serializer);
-}
-
 export interface Encoded {
   readonly stored: Stored;
   readonly payload: Payload;

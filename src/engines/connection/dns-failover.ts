@@ -2,13 +2,13 @@
  * Detects a DNS-based failover, in which the host name stays the same but points to a new primary.
  *
  * When a managed service fails over, its host name starts to resolve to the new primary. The old primary may keep
- * running as a replica, with its connections still open. The client can detect the failover only because its writes are
- * rejected:
+ * running as a replica, with its connections still open. Reads notice that by themselves (routing/behind/). This file
+ * handles the writes that such a server rejects:
  *
  * 1. When a replica rejects a command, the connection reconnects and so repeats the DNS lookup.
  * 2. If the connection reaches a primary, all other connections reconnect too. Without this step, connections that send
  *    only reads would never notice the failover.
- * 3. If the connection reaches a replica again, it stays connected to that replica, so that reads keep working. Further
+ * 3. If the connection reaches a replica again, it stays connected to that replica. Further
  *    rejections are ignored for a period that doubles each time.
  *
  * Cluster connections do not use this mechanism, because it is normal for the replicas of a cluster to reject writes.

@@ -132,7 +132,7 @@ interface Origin {
   /**
    * This field is set only in a cluster, when the answer comes from a replica or from a primary without a write lease.
    * Such an answer may miss changes that were acknowledged in the last `staleMs` milliseconds, so it must not enter the
-   * near cache.
+   * near cache. Its entry reaches the cache only if it is known to be current, or if `reads` allows replicas (cluster-read.ts).
    */
   readonly staleMs: number | undefined;
   /**
@@ -258,14 +258,6 @@ export function toLoad(answer: Answer, token: string | undefined, leaseMs = 0): 
   return answer.isThere
     ? refreshAnswer(answer, token, leaseMs, stamp, node, staleMs)
     : loadAnswer(token, leaseMs, stamp, node, staleMs);
-}
-
-/**
- * Returns how long the primary that sent this answer has been without a write lease, or undefined if it has one. The answer
- * must not be a hit. The result is also undefined for a load without a load lease, because a replica may have sent that answer.
- */
-export function cutOffForMs({ status, token, staleMs }: Answer): number | undefined {
-  return (status === 'load' || status === 'refresh') && token === undefined ? undefined : staleMs;
 }
 
 /** Returns a copy of the answer with a different `staleMs`. */

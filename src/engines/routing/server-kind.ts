@@ -35,8 +35,7 @@ export function isClusterKind(kind: ServerKind): kind is ClusterServerKind {
 
 /** Parses the reply to `INFO server`. `mode` comes from the server's reply to HELLO. */
 export function parseServerInfo(info: unknown, mode: string): FoundServer {
-  const text = replyToString(info);
-  const field = (name: string): string | undefined => new RegExp(`^${name}:(\\S+)`, 'm').exec(text)?.[1];
+  const field = (name: string): string | undefined => infoField(info, name);
   const nuthatch = field('nuthatch_version');
   // The builds before the release 0.1.0 report its version too, but lack this field.
   if (nuthatch === '0.1.0' && field('scan_allowed') === undefined)
@@ -48,4 +47,8 @@ export function parseServerInfo(info: unknown, mode: string): FoundServer {
   const isDirect = field('executable') !== undefined;
   if (valkey !== undefined) return { kind: 'valkey', version: valkey, mode, isDirect };
   return { kind: 'redis', version: field('redis_version') ?? 'unknown', mode, isDirect };
+}
+
+export function infoField(info: unknown, name: string): string | undefined {
+  return new RegExp(`^${name}:(\\S+)`, 'm').exec(replyToString(info))?.[1];
 }

@@ -18,6 +18,7 @@ import { CoarseClock, type RandomSource } from '../../base/index.js';
 import type { Answer } from '../drivers/answer.js';
 import type { EngineListener, Payload, ReadHandler, ReadMode } from '../drivers/engine.js';
 import { forwardingListener, handleRead, returnUncounted } from '../drivers/engine.js';
+import { ServerBehind } from '../drivers/server-behind.js';
 import { ClientError, type ClientErrorCode, ReplyFailure } from '../errors/errors.js';
 import type { Timer, TimeSource } from '../time/time-source.js';
 import {
@@ -252,7 +253,8 @@ class Outcomes {
     if (error instanceof ClientError && NO_ANSWER.has(error.code)) {
       this.#breaker.failed(generation, this.#time.now());
       this.#onFailure();
-    } else if (error instanceof ReplyFailure) this.#breaker.succeeded(generation, this.#time.now());
+    } else if (error instanceof ReplyFailure || error instanceof ServerBehind)
+      this.#breaker.succeeded(generation, this.#time.now());
   }
 }
 

@@ -2,7 +2,8 @@
  * A single read of a key in a cluster. The read tries one node after another until it gets a usable answer.
  *
  *   what happens                                     what the read does
- *   a hit, or any answer of a primary                passes it to the caller
+ *   a hit that is certainly current                  passes it to the caller, and so any answer under a write lease
+ *   a replica has a hit that may be behind           passes it on only if `reads` allows replicas
  *   a replica has no fresh value                     asks the primary for the load lease, and falls back to this answer
  *   a replica has no current value of a hot key      the same
  *   the primary answers without a write lease        asks again until it has one, or has a successor
@@ -15,10 +16,21 @@
  * Each node gets half of the remaining time, unless it is the last one to try. A hanging primary therefore uses up half
  * of each read's deadline until its circuit breaker opens. If no primary replies, the caller loads the value without a
  * load lease and does not store it.
+ *
+ * A primary without a write lease may have a successor, and a replica without a read lease may have missed a delete. If a read
+ * ends with the answer of such a node, it fails with `ServerBehind`, unless that answer only says who should load the key.
  */
-import { type Answer, toLoad } from '../../drivers/answer.js';
-import { type Engine, isLook, type ReadHandler, type ReadMode } from '../../drivers/engine.js';
+import { type Answer, toLoad, withStaleMs } from '../../drivers/answer.js';
+import {
+  type Engine,
+  handleRead,
+  isLook,
+  isNested,
+  type ReadHandler,
+  type ReadMode,
+} from '../../drivers/engine.js';
 import { pauseBeforeRetry } from '../../drivers/nuthatch/retry-refused.js';
+import { ServerBehind } from '../../drivers/server-behind.js';
 import { ClientError, ReplyFailure } from '../../errors/errors.js';
 import { leftMs, type TimeSource } from '../../time/time-source.js';
 import type { ClusterRoutes } from './cluster-routes.pure.js';
@@ -30,12 +42,17 @@ export const MAX_REDIRECTIONS = 3;
  * deadline of the call, which must not make it bypass a healthy cluster.
  */
 export const MIN_REDIRECTED_MS = 100;
+const RELEASE_DEADLINE_MS = 1_000;
 const NO_RETRY = Object.freeze({ mayTryNext: false, redirectedTo: undefined });
 
 /** The services that the cluster router provides to a read. */
 export interface ReadContext {
   readonly time: TimeSource;
   readonly routes: ClusterRoutes;
+  /** True if the application has chosen to read from replicas. */
+  readonly readsReplicas: boolean;
+  /** True if a replica can tell that it has all acknowledged invalidations. */
+  readonly hasReadLeases: boolean;
   nodeOf(number: number): Engine;
   /**
    * Called when the topology lists a node as a primary, but the node replies without a write lease. `role` is the role
@@ -44,8 +61,8 @@ export interface ReadContext {
   onWriteLeaseMissing(node: number, role: 'primary' | 'replica'): void;
   onWriteLeaseHeld(node: number): void;
   /**
-   * Returns true if a primary lost its write lease only a moment ago. In that case, a read does not immediately return
-   * a hit from this node. The read first waits for a primary with a write lease, which may have accepted deletes.
+   * Returns true if a primary lost its write lease only a moment ago. In that case, a read waits for a primary
+   * with a write lease, instead of giving up at once.
    */
   hasJustLostWriteLease(node: number): boolean;
   /**
@@ -57,7 +74,7 @@ export interface ReadContext {
     error: ClientError,
     slot: number,
   ): { readonly mayTryNext: boolean; readonly redirectedTo: number | undefined };
-  /** Called when the caller gets a hit from a node without a write lease. */
+  /** Called when the caller gets a hit from a replica, other than one for a hot key. */
   onUnleasedHit(staleMs: number): void;
   /** Returns true if the primary should be available again soon, and no other copy can serve the read until then. */
   shouldRetryPrimary(error: unknown): boolean;
@@ -90,8 +107,8 @@ export class ClusterRead<R> implements ReadHandler<R> {
   #node = 0;
   /** The last node that was the primary when the read asked it. The slot may have another primary by now. */
   #askedPrimary: number | undefined;
-  /** True if `#node` is a replica that is being asked for a hot key. */
-  #isHotKeyReplica = false;
+  /** True if `#node` is being asked for a value that is certainly current, because it is listed as a replica. */
+  #asksForCopy = false;
   /** The answer to use if no primary replies. */
   #fallback: Answer | undefined;
   /** A node that is listed as the primary, but has replied as a replica. */
@@ -126,10 +143,7 @@ export class ClusterRead<R> implements ReadHandler<R> {
 
   onAnswer(answer: Answer): R | Promise<R> {
     const { status, staleMs, leaseMs } = answer;
-    if (this.#isHotKeyReplica) {
-      const isCurrent = status === 'hit' && staleMs === undefined;
-      return isCurrent ? this.#handler.onAnswer(answer) : this.#askPrimary(answer);
-    }
+    if (this.#asksForCopy) return this.#onCopy(answer);
     if (staleMs === undefined) {
       this.#context.onWriteLeaseHeld(this.#node);
       return this.#handler.onAnswer(withWrappedToken(answer, this.#node));
@@ -138,16 +152,38 @@ export class ClusterRead<R> implements ReadHandler<R> {
     const isFromReplica = status === 'miss' || (status === 'stale' && leaseMs === 0);
     if (isListedAsPrimary)
       this.#context.onWriteLeaseMissing(this.#node, isFromReplica ? 'replica' : 'primary');
-    if (status === 'hit') {
-      if (isListedAsPrimary && this.#context.hasJustLostWriteLease(this.#node))
-        return this.#waitForWriteLease(answer);
-      return this.#handler.onAnswer(this.#withoutPrimary(answer));
-    }
     // A primary grants load leases and tracks their holders even while it is partitioned from the other nodes.
-    if (!isFromReplica) return this.#handler.onAnswer(withWrappedToken(answer, this.#node));
-    if (!isListedAsPrimary || isLook(this.#mode)) return this.#askPrimary(answer);
+    if (status === 'load' || status === 'wait')
+      return this.#handler.onAnswer(withWrappedToken(answer, this.#node));
+    if (!isFromReplica) return this.#onDoubtful(answer, isListedAsPrimary);
+    if (!isListedAsPrimary) return this.#askPrimary(answer);
+    // A primary answers a read that asks for no load lease in the same way as a replica does.
+    if (isLook(this.#mode)) return this.#onDoubtful(answer, true);
     this.#formerPrimary = this.#node;
     return this.#waitForWriteLease(answer);
+  }
+
+  #onCopy(answer: Answer): R | Promise<R> {
+    if (answer.staleMs !== undefined) return this.#askPrimary(answer);
+    // Only a node that has been promoted is sure that it has no fresh value. It can also grant the load lease.
+    if (answer.status !== 'hit') return this.#ask(this.#node, leftMs(this.#endMs, this.#context.time), false);
+    if (this.#isHotKey) return this.#handler.onAnswer(answer);
+    // The replica has every acknowledged invalidation, but it will not report the next one to a near cache.
+    this.#context.onUnleasedHit(0);
+    return this.#handler.onAnswer(withStaleMs(answer, 0));
+  }
+
+  /** Handles a value or an error from a node without a write lease. */
+  #onDoubtful(answer: Answer, isListedAsPrimary: boolean): R | Promise<R> {
+    if (answer.token !== undefined)
+      this.#context
+        .nodeOf(this.#node)
+        .fail(this.#key, answer.token, '', 0, RELEASE_DEADLINE_MS)
+        .catch(() => {
+          // The load lease expires by itself.
+        });
+    const isPausing = isListedAsPrimary && this.#context.hasJustLostWriteLease(this.#node);
+    return isPausing ? this.#waitForWriteLease(answer) : this.#endWith(answer);
   }
 
   onError(error: unknown): R | Promise<R> {
@@ -175,15 +211,18 @@ export class ClusterRead<R> implements ReadHandler<R> {
     return primary === this.#askedPrimary ? undefined : primary;
   }
 
-  #ask(node: number, remainingMs: number): Promise<R> {
+  #ask(node: number, remainingMs: number, mayBeReplica = true): Promise<R> {
     const isPrimary = node === this.#primary();
     this.#node = node;
     if (isPrimary) this.#askedPrimary = node;
     // A redirection always names a primary, even if the topology does not say so yet.
-    this.#isHotKeyReplica = this.#isHotKey && !isPrimary && this.#redirections === 0;
+    const isReplica = mayBeReplica && !isPrimary && this.#redirections === 0;
+    // A replica does not list the tags of a value, which a loader needs.
+    this.#asksForCopy =
+      isReplica && this.#context.hasReadLeases && !this.#context.readsReplicas && !isNested(this.#mode);
     const isLast = this.#index + 1 >= this.#order.length;
     const deadlineMs = isLast ? remainingMs : Math.max(1, remainingMs / 2);
-    const mode = this.#isHotKeyReplica ? 'copy' : this.#mode;
+    const mode = this.#asksForCopy ? 'copy' : this.#mode;
     return this.#context.nodeOf(node).read(this.#key, mode, Math.ceil(deadlineMs), this);
   }
 
@@ -191,8 +230,7 @@ export class ClusterRead<R> implements ReadHandler<R> {
     this.#fallback = fallback;
     const primary = this.#unaskedPrimary();
     const remainingMs = this.#endMs - this.#context.time.now();
-    if (primary === undefined || remainingMs <= 0)
-      return this.#handler.onAnswer(this.#withoutPrimary(fallback));
+    if (primary === undefined || remainingMs <= 0) return this.#endWith(fallback);
     // The other replicas have nothing newer, so they are skipped.
     this.#index = this.#order.length;
     return this.#ask(primary, remainingMs);
@@ -224,7 +262,7 @@ export class ClusterRead<R> implements ReadHandler<R> {
 
   #giveUp(error: unknown): R | Promise<R> {
     if (this.#fallback === undefined) return this.#handler.onError(error);
-    return this.#handler.onAnswer(this.#withoutPrimary(this.#fallback));
+    return this.#endWith(this.#fallback);
   }
 
   /** Returns the node to ask after a failure. `#order` may be out of date, so it may lack the current primary. */
@@ -239,13 +277,19 @@ export class ClusterRead<R> implements ReadHandler<R> {
     return primary;
   }
 
-  /** Adapts an answer when no primary is available. The caller may use a hit, or else load without a load lease. */
-  #withoutPrimary(answer: Answer): Answer {
-    if (answer.status === 'hit') {
-      this.#context.onUnleasedHit(answer.staleMs ?? 0);
-      return answer;
+  /** Ends the read with the answer of a node that may be behind, because no better one is available. */
+  #endWith(answer: Answer): R | Promise<R> {
+    const context = this.#context;
+    const isChosen =
+      context.readsReplicas && answer.node !== this.#askedPrimary && answer.status !== 'failed';
+    if (!isChosen) {
+      const message = `The shard of slot ${this.#slot} has no reachable primary with a write lease, and the node that has answered may lack recent deletes. Reads bypass the cache until the shard has recovered.`;
+      return handleRead(Promise.reject(new ServerBehind(answer, message)), this.#handler);
     }
-    return isLook(this.#mode) ? answer : toLoad(answer, undefined);
+    if (answer.status !== 'hit')
+      return this.#handler.onAnswer(isLook(this.#mode) ? answer : toLoad(answer, undefined));
+    context.onUnleasedHit(answer.staleMs ?? 0);
+    return this.#handler.onAnswer(answer);
   }
 }
 

@@ -53,7 +53,7 @@ interface Node {
 }
 
 export class ClusterClientRouter extends DelegatingEngine {
-  readonly #caller: ClientCaller;
+  readonly caller: ClientCaller;
   readonly #client: ClientAdapter;
   readonly #keyPrefix: string;
   readonly #listener: EngineListener;
@@ -76,7 +76,7 @@ export class ClusterClientRouter extends DelegatingEngine {
   constructor(client: ClientAdapter, options: EngineOptions, listener: EngineListener, time: TimeSource) {
     super();
     this.#startup = new StartupWait(time);
-    this.#caller = new ClientCaller(
+    this.caller = new ClientCaller(
       client,
       time,
       (key) => this.#onCallFailed(key),
@@ -93,7 +93,7 @@ export class ClusterClientRouter extends DelegatingEngine {
       this.#reportAll(problem);
     });
     this.#driver = createExistingClientDriver(
-      this.#caller,
+      this.caller,
       options,
       driverListener,
       time,
@@ -176,14 +176,14 @@ export class ClusterClientRouter extends DelegatingEngine {
     this.#isChecking = false;
     const isDone = isKnown && [...this.#nodes.values()].every(({ failedKey }) => failedKey === undefined);
     // If the client is not ready, the next check waits until the client becomes ready.
-    if (!isDone && this.#caller.isReady) this.#scheduleCheck(POLL_MS);
+    if (!isDone && this.caller.isReady) this.#scheduleCheck(POLL_MS);
   }
 
   /** Resolves to false if the slots have to be requested again. */
   async #readSlots(): Promise<boolean> {
     try {
       this.#learn(
-        this.#client.isCluster ? await readSlots(this.#caller.withoutPrefix, SILENCE_MS) : ONE_SERVER,
+        this.#client.isCluster ? await readSlots(this.caller.withoutPrefix, SILENCE_MS) : ONE_SERVER,
       );
       return true;
     } catch (error) {
@@ -234,7 +234,7 @@ export class ClusterClientRouter extends DelegatingEngine {
     const { failedKey } = node;
     if (failedKey === undefined) return;
     try {
-      await this.#caller.withoutPrefix.call(['EVAL', 'return 1', 1, failedKey], { deadlineMs: SILENCE_MS });
+      await this.caller.withoutPrefix.call(['EVAL', 'return 1', 1, failedKey], { deadlineMs: SILENCE_MS });
     } catch (error) {
       if (!(error instanceof ReplyFailure)) {
         this.#report(node, error as Error);

@@ -1,5 +1,10 @@
 /** Creates the engine for an application's existing Redis client. Closing the engine leaves that client open. */
-import type { Engine, EngineListener, EngineOptions } from '../../drivers/engine.js';
+import {
+  type Engine,
+  type EngineListener,
+  type EngineOptions,
+  forwardingListener,
+} from '../../drivers/engine.js';
 import { tracksFromStart } from '../../drivers/near-mode.js';
 import type { ClientAdapter } from '../../drivers/redis/existing-clients/client-adapter.js';
 import { createExistingClientDriver } from '../../drivers/redis/existing-clients/create-driver.js';
@@ -7,12 +12,19 @@ import { ClientCaller } from '../../drivers/redis/existing-clients/existing-clie
 import { adapterFor, type ExistingClient } from '../../drivers/redis/existing-clients/supported-clients.js';
 import { ClientOptionsError } from '../../errors/errors.js';
 import { hostTime, type TimeSource } from '../../time/time-source.js';
+import { CheckedEngine } from '../behind/checked-engine.js';
+import { RoleWatch } from '../behind/role-watch.js';
+import type { ReadsFrom } from '../cluster/cluster-routes.pure.js';
 import { ClusterClientRouter } from './cluster-client-router.js';
+
+interface ExistingClientOptions extends EngineOptions {
+  readonly reads?: ReadsFrom;
+}
 
 /** Throws a ClientOptionsError if the client cannot be used, or if the `near` option asks for tracking. */
 export function createExistingClientEngine(
   client: ExistingClient,
-  options: EngineOptions,
+  options: ExistingClientOptions,
   listener: EngineListener,
   time: TimeSource = hostTime,
 ): Engine {
@@ -22,9 +34,19 @@ export function createExistingClientEngine(
       `A near cache needs its own connection, because ${adapter.library} does not pass on invalidations. Pass a URL, or turn off the near cache.`,
     ]);
   }
-  return hasOwnCircuitBreakers(adapter)
-    ? new ClusterClientRouter(adapter, options, listener, time)
-    : createExistingClientDriver(new ClientCaller(adapter, time), options, listener, time);
+  const inner = forwardingListener(listener, (...report) => {
+    role?.connected(undefined, time.now());
+    listener.onReachability(...report);
+  });
+  const router = hasOwnCircuitBreakers(adapter)
+    ? new ClusterClientRouter(adapter, options, inner, time)
+    : undefined;
+  const sender = router?.caller ?? new ClientCaller(adapter, time);
+  const engine = router ?? createExistingClientDriver(sender, options, inner, time);
+  // A replica in a cluster redirects the scripts with which the cache reads.
+  const mayBeReplica = !adapter.isCluster && (options.reads ?? 'primary') === 'primary';
+  const role = mayBeReplica ? new RoleWatch(sender) : undefined;
+  return role === undefined ? engine : new CheckedEngine(engine, { role }, time);
 }
 
 /**
