@@ -28,6 +28,8 @@ export class Grant extends Timed {
   holder: number;
   /** True once a second client has received a token for this grant. */
   isShared = false;
+  /** When the grant was made, on the store's clock. */
+  grantedAt = 0;
   /** If this grant has made a fresh entry stale, this is the `freshUntil` that the entry had. */
   freshUntil: number | undefined = undefined;
 
@@ -57,11 +59,13 @@ export type LeaseState =
   | { readonly kind: 'loading'; readonly grant: Grant; sharedFromMs: number }
   /** The grants of all current writers, also void ones: a new writer overlaps with all of them. */
   | { readonly kind: 'writing'; readonly grants: Set<Grant>; isContended: boolean }
+  /** Loads that an expiry has overtaken, the oldest one first. No client holds these grants, and none waits for them. */
+  | { readonly kind: 'outdated'; grants: Grant[] }
   /** Ends at `endsMs` of the record. */
   | ({ readonly kind: 'failed' } & LoadFailure);
 
 export class LeaseRecord extends Timed {
-  /** The database as one char, then the key as a byte string. */
+  /** The database as one char, with a further bit for outdated loads, then the key as a byte string. */
   readonly id: string;
   /** In the filter of lease-table.ts. */
   readonly bucket: number;

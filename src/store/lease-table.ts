@@ -5,10 +5,12 @@
  *                          -> its waiters <-> the clients that wait
  *   wheel     what ends by itself: grants, records of failed loads, and the wait for a grant that will be shared
  *
+ * A key can have a second record, which lists its outdated loads. It has an id of its own, so asking for a lease never finds it.
+ *
  * However a record ends, its grants are removed from the wheel and their clients, its bytes are freed, and its waiters
  * are woken. O(1) per grant and waiter.
  *
- * Tickets (grants that nobody renews, and that may never be used) and shared errors give way when the table is full, the
+ * Tickets (grants that nobody renews, and that may never be used), outdated loads and shared errors give way when the table is full, the
  * oldest one first. The changes of tags are kept only while there are records, in memory of their own.
  */
 import { assert, Block, byteString, TimerWheel } from '../base/index.js';
@@ -23,6 +25,14 @@ const MEMBER_BYTES = 150;
 const TAG_BYTES = 40;
 const CHAR_BYTES = 2;
 const MAX_WRITERS = 64;
+/** Further outdated loads of a key are forgotten. The oldest ones stay, because they will finish first. */
+const MAX_OUTDATED = 4;
+/** An outdated grant also keeps its ended record in memory. */
+const OUTDATED_BYTES = MAX_OUTDATED * RECORD_BYTES;
+/** It is added to the database in the id of a record of outdated loads. */
+const OUTDATED = 0x8000;
+/** It is mixed into the hash of a tag that was only expired, so that one table tells expiries from deletes. */
+const EXPIRY_SALT = 0x5bd1e995;
 /** Records give way in groups, because finding the oldest entry of a Set means skipping the entries deleted before it. */
 const ENDED_AT_ONCE = 32;
 /** Leases end at most a tick late, if `advance` is called then. */
@@ -48,6 +58,7 @@ export class LeaseTable {
   /** The records that give way, in the order in which they were last asked for. */
   readonly #expendable = new Set<LeaseRecord>();
   #sequence = 0;
+  #outdatedCount = 0;
 
   constructor(tokenPrefix: string, maxBytes: number, nowMs: number) {
     this.#tokenPrefix = tokenPrefix;
@@ -78,15 +89,26 @@ export class LeaseTable {
   }
 
   /** Records that the tag with this hash has been deleted or expired. */
-  tagChanged(hash: number): void {
+  tagChanged(hash: number, isExpiry = false): void {
     if (this.#records.size === 0) return;
     // A Map lists its entries in the order in which they were added.
     this.#tagChanges ??= new TagChanges(() => this.#records.values().next().value?.firstSequence ?? 1);
-    this.#tagChanges.add(hash, this.#sequence, this.maxBytes * TAG_CHANGES_SHARE);
+    this.#tagChanges.add(
+      isExpiry ? hash ^ EXPIRY_SALT : hash,
+      this.#sequence,
+      this.maxBytes * TAG_CHANGES_SHARE,
+    );
   }
 
   /** Returns true if one of the tags of a load may have changed since it began. The load must still have a record. */
-  haveTagsChanged({ tags, sequence }: Pick<LoadFailure, 'tags' | 'sequence'>): boolean {
+  haveTagsChanged(load: Pick<LoadFailure, 'tags' | 'sequence'>): boolean {
+    const { tags, sequence } = load;
+    const wasExpired = (hash: number) => this.#tagChanges?.hasChangedSince(hash ^ EXPIRY_SALT, sequence);
+    return tags.some(wasExpired) || this.wereTagsDeleted(load);
+  }
+
+  /** Like `haveTagsChanged`, but ignores expiries. */
+  wereTagsDeleted({ tags, sequence }: Pick<LoadFailure, 'tags' | 'sequence'>): boolean {
     return tags.some((hash) => this.#tagChanges?.hasChangedSince(hash, sequence));
   }
 
@@ -105,6 +127,53 @@ export class LeaseTable {
     return this.#records.get(leaseId(db, key, at, length));
   }
 
+  /** Returns the record of a key's outdated loads. */
+  findOutdated(db: number, key: Block, at: number, length: number): LeaseRecord | undefined {
+    return this.#outdatedCount === 0 ? undefined : this.find(db + OUTDATED, key, at, length);
+  }
+
+  /** Ends a load's grant, and remembers it as outdated if there is room. */
+  outdate(grant: Grant, nowMs: number): void {
+    const { record } = grant;
+    const id = String.fromCharCode(databaseOf(record) + OUTDATED) + record.id.slice(1);
+    // The new record is added first, because the changes of tags are dropped when the table is empty.
+    const outdated = this.#records.get(id) ?? this.#addOutdated(id, record);
+    if (outdated?.state?.kind === 'outdated') {
+      const running = outdated.state.grants.filter(({ endsMs }) => endsMs > nowMs);
+      this.keepOutdated(outdated, [...running, grant].slice(0, MAX_OUTDATED));
+    }
+    this.end(record, 'freed');
+  }
+
+  /** Sets the grants of a record of outdated loads. The record ends with the last of them. */
+  keepOutdated(record: LeaseRecord, grants: Grant[]): void {
+    assert(record.state?.kind === 'outdated', 'only a record of outdated loads lists them');
+    record.state.grants = grants;
+    this.#wheel.remove(record);
+    if (grants.length === 0) this.end(record, 'freed');
+    else this.#wheel.add(record, Math.max(...grants.map(({ endsMs }) => endsMs)));
+  }
+
+  /** It makes no room, because running loads matter more. */
+  #addOutdated(id: string, { firstSequence }: LeaseRecord): LeaseRecord | undefined {
+    if (this.#recordBytes + RECORD_BYTES + id.length + OUTDATED_BYTES > this.maxBytes) return undefined;
+    const record = this.#add(id, firstSequence);
+    record.state = { kind: 'outdated', grants: [] };
+    this.#recordBytes += OUTDATED_BYTES;
+    this.#outdatedCount++;
+    this.#expendable.add(record);
+    return record;
+  }
+
+  #add(id: string, firstSequence: number): LeaseRecord {
+    this.#recordBytes += RECORD_BYTES + id.length;
+    const record = new LeaseRecord(id, bucketOf(Block.of(id.slice(1)), 0, id.length - 1), firstSequence);
+    this.#filter[record.bucket]++;
+    if (this.#records.size === 0) this.onListening(1);
+    this.#records.set(id, record);
+    return record;
+  }
+
   current(id: string, nowMs: number): LeaseRecord | undefined {
     const record = this.#records.get(id);
     const state = record?.state;
@@ -113,7 +182,7 @@ export class LeaseTable {
       if (record.endsMs <= nowMs) this.end(record, 'freed');
     } else if (state.kind === 'loading') {
       if (state.grant.endsMs <= nowMs) this.drop(state.grant);
-    } else {
+    } else if (state.kind === 'writing') {
       for (const grant of [...state.grants]) if (grant.endsMs <= nowMs) this.drop(grant);
     }
     return record.state === undefined ? undefined : record;
@@ -128,11 +197,7 @@ export class LeaseTable {
     nowMs: number,
   ): Grant | undefined {
     if (!this.#makeRoom(RECORD_BYTES + id.length)) return undefined;
-    this.#recordBytes += RECORD_BYTES + id.length;
-    const record = new LeaseRecord(id, bucketOf(Block.of(id), 1, id.length - 1), this.#sequence + 1);
-    this.#filter[record.bucket]++;
-    if (this.#records.size === 0) this.onListening(1);
-    this.#records.set(id, record);
+    const record = this.#add(id, this.#sequence + 1);
     const grant = this.#newGrant(record, client, leaseMs, nowMs);
     record.state =
       kind === 'loading'
@@ -245,6 +310,10 @@ export class LeaseTable {
     this.#wheel.remove(record);
     if (state.kind === 'loading') this.#forget(state.grant);
     if (state.kind === 'failed') this.#recordBytes -= bytesOf(state);
+    if (state.kind === 'outdated') {
+      this.#recordBytes -= OUTDATED_BYTES;
+      this.#outdatedCount--;
+    }
     if (state.kind === 'writing') {
       for (const grant of state.grants) this.#forget(grant);
       this.#recordBytes -= (state.grants.size - 1) * MEMBER_BYTES;
@@ -340,5 +409,5 @@ function bucketOf({ bytes }: Block, at: number, length: number): number {
 }
 
 export function databaseOf(record: LeaseRecord): number {
-  return record.id.charCodeAt(0);
+  return record.id.charCodeAt(0) % OUTDATED;
 }

@@ -16,6 +16,9 @@
  *
  * - A fill is accepted only if no command has changed or deleted the key since the grant, even if a delete found
  *   nothing. Expiry and eviction do not count: otherwise no fill would be accepted under memory pressure.
+ * - An expiry voids a grant too, but its load is remembered as outdated until the key is deleted or written. Its fill may
+ *   then replace an older stale value, as a stale value. So may a fill whose tags were only expired. Otherwise, a key that
+ *   is expired during each load would keep its first value.
  * - A key has at most one valid grant. Tokens are never repeated: they contain the incarnation, the shard and its
  *   epoch.
  * - Writers that overlap void each other: the order of their writes to the database is not known. Void ones stay in the
@@ -34,7 +37,7 @@
  * Source: Nishtala et al., Scaling Memcache at Facebook (NSDI 2013), section 3.2.1; waiters, errors and writers are
  * added.
  */
-import { type Block, byteString } from '../base/index.js';
+import { assert, type Block, byteString } from '../base/index.js';
 import { Barriers } from './barriers.js';
 import type { Ref } from './layout.js';
 import type { Grant, LeaseClient, LeaseRecord, LeaseState } from './lease-record.js';
@@ -111,7 +114,8 @@ export type LeasedStore = Readonly<
   >
 >;
 
-export type FillOutcome = 'accepted' | 'refused' | 'too large';
+/** After 'stale', the fill counts as refused, but the key has a new stale value. */
+export type FillOutcome = 'accepted' | 'refused' | 'stale' | 'too large';
 
 export class LoadLeases {
   readonly records: LeaseTable;
@@ -210,6 +214,7 @@ export class LoadLeases {
       answer.errorTags = state.tagNames;
       return;
     }
+    assert(state.kind !== 'outdated', 'outdated loads have a record of their own');
     if (state.kind === 'loading' && state.sharedFromMs <= nowMs) {
       this.#share(state, client, options, nowMs);
       return;
@@ -290,15 +295,67 @@ export class LoadLeases {
     nowMs: number,
   ): FillOutcome {
     const grant = this.#find(db, key, at, length, token);
-    if (grant === undefined) return 'refused';
+    if (grant === undefined) return this.#fillOutdated(db, key, at, length, token, loaded, nowMs);
     const sequence = sequenceIn(token, grant);
     const mayFill =
       isGood(grant, nowMs) &&
       !this.records.haveTagsChanged({ tags: this.#hashesOf(db, loaded.tags), sequence });
-    const outcome = mayFill ? this.put(db, key, at, length, loaded) : 'refused';
+    const outcome = mayFill
+      ? this.put(db, key, at, length, loaded)
+      : this.#putStale(db, key, at, length, { grant, sequence }, loaded, nowMs);
     if (outcome === 'accepted') this.records.end(grant.record, 'filled');
     else if (sequence === grant.holder) this.records.giveUp(grant, nowMs);
     return outcome;
+  }
+
+  #fillOutdated(
+    db: number,
+    key: Block,
+    at: number,
+    length: number,
+    token: string,
+    loaded: Loaded,
+    nowMs: number,
+  ): FillOutcome {
+    const grant = this.#findOutdated(db, key, at, length, token);
+    if (grant === undefined) return 'refused';
+    const outcome = this.#putStale(
+      db,
+      key,
+      at,
+      length,
+      { grant, sequence: sequenceIn(token, grant) },
+      loaded,
+      nowMs,
+    );
+    this.#keepOutdated(db, key, at, length, (other) => other !== grant);
+    return outcome;
+  }
+
+  /**
+   * Replaces a stale entry with the result of a load, unless one of its tags has been deleted. The key must have been neither
+   * deleted nor written since the grant. The result counts as stale since then, and stays for its grace period.
+   */
+  #putStale(
+    db: number,
+    key: Block,
+    at: number,
+    length: number,
+    { grant, sequence }: { readonly grant: Grant; readonly sequence: number },
+    loaded: Loaded,
+    nowMs: number,
+  ): FillOutcome {
+    const store = this.#store;
+    const ref = store.find(db, key, at, length);
+    if (ref === 0 || this.#freshMs(ref) !== 0 || !isGood(grant, nowMs)) return 'refused';
+    if (this.records.wereTagsDeleted({ tags: this.#hashesOf(db, loaded.tags), sequence })) return 'refused';
+    const freshUntil = Math.min(store.now, Math.max(grant.grantedAt, store.freshUntil(ref)));
+    const expiry = loaded.expiry === 0 ? 0 : freshUntil + loaded.expiry - loaded.freshUntil;
+    if (loaded.freshUntil === 0 || (expiry !== 0 && expiry <= store.now)) return 'refused';
+    if (this.put(db, key, at, length, { ...loaded, freshUntil, expiry }) !== 'accepted') return 'refused';
+    // An earlier load must not take the value back in time.
+    this.#keepOutdated(db, key, at, length, (other) => other.sequence > grant.sequence);
+    return 'stale';
   }
 
   /** Stores a value without a lease. The caller reports the change, which voids tokens. */
@@ -334,7 +391,10 @@ export class LoadLeases {
     tags: readonly Block[] = [],
   ): boolean {
     const grant = this.#find(db, key, at, length, token);
-    if (grant === undefined) return false;
+    if (grant === undefined) {
+      this.#keepOutdated(db, key, at, length, (outdated) => outdated.token !== token);
+      return false;
+    }
     const tagNames = tags.map((tag) => byteString(tag, 0, tag.bytes.length));
     const failure = { error, tags: this.#hashesOf(db, tags), tagNames, sequence: sequenceIn(token, grant) };
     const good = isGood(grant, nowMs) && !this.records.haveTagsChanged(failure);
@@ -356,6 +416,7 @@ export class LoadLeases {
     nowMs: number,
   ): boolean {
     const grant = this.#find(db, key, at, length, token);
+    if (grant === undefined) this.#renewOutdated(db, key, at, length, token, nowMs + leaseMs);
     if (grant === undefined || grant.endsMs <= nowMs) return false;
     this.records.renew(grant, Math.max(nowMs + leaseMs, grant.isShared ? grant.endsMs : 0));
     if (sequenceIn(token, grant) === grant.holder) {
@@ -369,21 +430,30 @@ export class LoadLeases {
   changed(db: number, key: Block, at: number, length: number): void {
     const record = this.records.find(db, key, at, length);
     if (record !== undefined) this.#void(record);
+    const outdated = this.records.findOutdated(db, key, at, length);
+    if (outdated !== undefined) this.#void(outdated);
+  }
+
+  /** Takes the place of `changed` if a command has only marked the key's entry as stale. */
+  expired(db: number, key: Block, at: number, length: number, nowMs: number): void {
+    const record = this.records.find(db, key, at, length);
+    if (record?.state?.kind === 'loading') this.records.outdate(record.state.grant, nowMs);
+    else if (record !== undefined) this.#void(record);
   }
 
   /** A tag was deleted or expired, even if no entry had it: loads under way must not be stored with it. */
-  tagChanged(db: number, name: Block, at: number, length: number): void {
-    this.records.tagChanged(this.#store.hashOf(db, name, at, length));
+  tagChanged(db: number, name: Block, at: number, length: number, isExpiry = false): void {
+    this.records.tagChanged(this.#store.hashOf(db, name, at, length), isExpiry);
   }
 
   /** Like `changed`, for all keys with a prefix. Returns how many records became void. */
   changedPrefix(db: number, prefix: Block, at: number, length: number): number {
-    const idPrefix = leaseId(db, prefix, at, length);
+    const keyPrefix = byteString(prefix, at, length);
     let count = 0;
     for (const record of this.records.all()) {
-      if (!record.id.startsWith(idPrefix)) continue;
+      if (databaseOf(record) !== db || !record.id.startsWith(keyPrefix, 1)) continue;
+      if (record.state?.kind !== 'outdated') count++;
       this.#void(record);
-      count++;
     }
     return count;
   }
@@ -418,6 +488,7 @@ export class LoadLeases {
     const grant = this.records.open(id, 'loading', client, leaseMs, nowMs);
     // An early refresh saves others from waiting, but not if it cannot be stored.
     if (grant === undefined && isFresh) return;
+    if (grant !== undefined) grant.grantedAt = this.#store.now;
     answer.isFull = grant === undefined;
     answer.status = answer.ref === 0 ? 'load' : 'refresh';
     answer.token = grant?.token;
@@ -456,6 +527,25 @@ export class LoadLeases {
     return undefined;
   }
 
+  #findOutdated(db: number, key: Block, at: number, length: number, token: string): Grant | undefined {
+    const state = this.records.findOutdated(db, key, at, length)?.state;
+    if (state?.kind !== 'outdated') return undefined;
+    return state.grants.find((grant) => grant.token === token.split('/')[0]);
+  }
+
+  #keepOutdated(db: number, key: Block, at: number, length: number, isKept: (grant: Grant) => boolean): void {
+    const record = this.records.findOutdated(db, key, at, length);
+    if (record?.state?.kind === 'outdated')
+      this.records.keepOutdated(record, record.state.grants.filter(isKept));
+  }
+
+  #renewOutdated(db: number, key: Block, at: number, length: number, token: string, endsMs: number): void {
+    const grant = this.#findOutdated(db, key, at, length, token);
+    if (grant === undefined) return;
+    grant.endsMs = endsMs;
+    this.#keepOutdated(db, key, at, length, () => true);
+  }
+
   /** The hashes change when a database is flushed or swapped, but that also voids its leases. */
   #hashesOf(db: number, tags: readonly Block[] = []): number[] {
     return tags.map((tag) => this.#store.hashOf(db, tag, 0, tag.bytes.length));
@@ -483,7 +573,7 @@ function isGood(grant: Grant, nowMs: number): boolean {
 }
 
 /** When the last grant ends or is shared, in monotonic ms. */
-function endOf(state: Exclude<LeaseState, { kind: 'failed' }>): number {
+function endOf(state: Exclude<LeaseState, { kind: 'failed' | 'outdated' }>): number {
   if (state.kind === 'loading') return Math.min(state.grant.endsMs, state.sharedFromMs);
   let endsMs = 0;
   for (const grant of state.grants) endsMs = Math.max(endsMs, grant.endsMs);

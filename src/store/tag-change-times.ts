@@ -26,7 +26,7 @@ export class TagChanges {
   /** An unused place has 0, which is older than any lease. */
   #sequences = new Float64Array(BUCKET_LENGTH);
   /** For the leases up to this sequence number, every tag counts as changed. */
-  readonly #forgotten: number;
+  #forgotten: number;
   /** No lease is older than this. It is looked up again only when it would make the table grow. */
   #oldestLease = 1;
   /** Once a needed change may have been forgotten, the table must not grow, because full buckets are the only trace of it. */
@@ -106,6 +106,8 @@ export class TagChanges {
     const sequences = this.#sequences;
     this.#hashes = new Int32Array(2 * hashes.length);
     this.#sequences = new Float64Array(2 * hashes.length);
+    // An outdated load can be older than the oldest lease (lease-table.ts).
+    this.#forgotten = Math.max(this.#forgotten, this.#oldestLease - 1);
     // Going backwards inserts the oldest change of each bucket first.
     for (let at = hashes.length - 1; at >= 0; at--)
       if (sequences[at] >= this.#oldestLease) this.#insert(hashes[at], sequences[at]);

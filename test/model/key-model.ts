@@ -19,6 +19,8 @@ export interface Entry {
   readonly isStale: boolean;
   /** True if the entry is stale only because of one forced call, whose failure makes it fresh again. */
   readonly isForced?: boolean;
+  /** The loads that only expiries have overtaken since this entry was stored. Each may replace it with a stale value. */
+  readonly outdated?: readonly Load[];
 }
 
 /**
@@ -79,9 +81,9 @@ export function stores(entry: Entry | undefined): Step {
 
 /** `wasThere` is the result of the call, or undefined if it is unknown. */
 export function invalidates(kind: 'delete' | 'expire', wasThere?: boolean): Step {
-  return ({ entry }) => {
+  return ({ entry, loads }) => {
     if (wasThere !== undefined && wasThere !== (entry !== undefined)) return [];
-    return [{ entry: invalidated(entry, kind), loads: [] }];
+    return [{ entry: withOutdated(invalidated(entry, kind), loads), loads: [] }];
   };
 }
 
@@ -100,12 +102,13 @@ export const restores: Step = ({ entry }) => {
 };
 
 export function invalidatesTag(kind: 'delete' | 'expire', tag: string): Step {
-  return ({ entry, loads }) => [
-    {
-      entry: entry?.tags.includes(tag) ? invalidated(entry, kind) : entry,
-      loads: loads.filter((load) => !(load.entry ?? load).tags?.includes(tag)),
-    },
-  ];
+  const hasTag = (load: Load): boolean => (load.entry ?? load).tags?.includes(tag) === true;
+  return ({ entry, loads }) => {
+    let next = entry?.tags.includes(tag) ? invalidated(entry, kind) : entry;
+    if (kind === 'expire') next = withOutdated(next, loads.filter(hasTag));
+    else if (next?.outdated) next = { ...next, outdated: next.outdated.filter((load) => !hasTag(load)) };
+    return [{ entry: next, loads: loads.filter((load) => !hasTag(load)) }];
+  };
 }
 
 /** `result` is undefined if it is unknown. `fresh` is the entry of a counter that starts from 0. */
@@ -141,7 +144,25 @@ export function beginsWrite(load: Load): Step {
 
 /** Stores the result of a load, unless the key or one of its tags has changed since the load began. */
 export function endsLoad({ id, entry }: Load, otherwise: Step = unchanged): Step {
-  return (state) => (state.loads.some((load) => load.id === id) ? [{ entry, loads: [] }] : otherwise(state));
+  return (state) =>
+    state.loads.some((load) => load.id === id)
+      ? [{ entry, loads: [] }]
+      : [...otherwise(state), ...advanced(state, id)];
+}
+
+/** Returns the state in which an outdated load has replaced the stale value, if it may. expired-model.ts checks when it must. */
+function advanced({ entry, loads }: KeyState, id: number): KeyState[] {
+  const result = entry?.outdated?.find((load) => load.id === id)?.entry;
+  if (!result?.hasStaleWindow || !(entry?.isStale || entry?.isShortLived)) return [];
+  const others = entry.outdated?.filter((load) => load.id !== id) ?? [];
+  return [{ entry: withOutdated({ ...result, isStale: true }, others), loads }];
+}
+
+function withOutdated(entry: Entry | undefined, loads: readonly Load[]): Entry | undefined {
+  const storable = loads.filter((load) => load.entry?.hasStaleWindow);
+  return entry && storable.length > 0
+    ? { ...entry, outdated: [...(entry.outdated ?? []), ...storable] }
+    : entry;
 }
 
 /** The load remains, so that later reads get its error. The error of an early refresh is never shared. */

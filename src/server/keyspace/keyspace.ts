@@ -108,6 +108,13 @@ export class Keyspace {
     this.#written(session, db, block, at, length);
   }
 
+  /** `changed` for a key that was marked as stale, or whose stale value was replaced. Its load leases are left to the caller. */
+  changedStale(session: Session, block: Block, at: number, length: number, part?: ChangedPart): void {
+    if (this.#listeners === 0) return;
+    this.#capture?.changed(block, at, length, undefined, part);
+    this.#tell(session, session.db, block, at, length);
+  }
+
   /** `changed` for a write like SET, whose key and value are arguments of the request. */
   stored(session: Session, request: Request, keyAt: number, valueAt: number, expiry: number): void {
     if (this.#listeners === 0) return;

@@ -138,11 +138,11 @@ export class CacheMemory {
    *
    * @param by The client that made the change. This client is not notified.
    * @param key The key as a string.
-   * @param block The key as bytes.
+   * @param block The key as bytes. Without it, the load leases stay valid, as they do if only a stale value has changed.
    * @param wasThere True if the change affected an entry. The other clients are notified only if this is true.
    */
-  changed(by: MemoryClient, key: string, block: Block, wasThere: boolean): void {
-    this.leases.changed(DB, block, 0, block.bytes.length);
+  changed(by: MemoryClient, key: string, block: Block | undefined, wasThere: boolean): void {
+    if (block !== undefined) this.leases.changed(DB, block, 0, block.bytes.length);
     if (!wasThere) return;
     for (const client of this.#clients) {
       if (client === by || !client.tracks) continue;

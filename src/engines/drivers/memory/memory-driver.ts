@@ -106,6 +106,7 @@ export class MemoryDriver implements Engine {
       const outcome = this.#memory.leases.fill(DB, block, 0, length, token, loaded, nowMs);
       if (outcome === 'too large') throw tooLarge(key, loaded.length);
       if (outcome === 'accepted') this.#memory.changed(this.#client, key, block, true);
+      if (outcome === 'stale') this.#memory.changed(this.#client, key, undefined, true);
       return outcome === 'accepted';
     });
   }
@@ -163,6 +164,8 @@ export class MemoryDriver implements Engine {
       const ref = store.find(DB, block, 0, length);
       const freshUntil = ref === 0 || store.isStale(ref) ? undefined : store.freshUntil(ref);
       this.#markStale(key, block);
+      // No earlier load may replace a value that `restore` can make fresh again.
+      leases.changed(DB, block, 0, length);
       if (freshUntil === undefined) return undefined;
       return leases.askToForce(
         this.#client,
@@ -216,7 +219,7 @@ export class MemoryDriver implements Engine {
     return this.#runOn(tag, (block, length) => {
       const { leases, store } = this.#memory;
       const ref = store.find(DB, block, 0, length);
-      leases.tagChanged(DB, block, 0, length);
+      leases.tagChanged(DB, block, 0, length, kind === 'expire');
       if (ref === 0) return;
       if (kind === 'delete') store.remove(ref);
       else store.expireTag(ref);
@@ -278,12 +281,17 @@ export class MemoryDriver implements Engine {
   }
 
   #markStale(key: string, block: Block): boolean {
-    const { store } = this.#memory;
+    const { leases, store, time } = this.#memory;
     const ref = store.find(DB, block, 0, block.bytes.length);
     if (ref !== 0 && !store.isStale(ref) && store.setFreshUntil(ref, store.now) === 0)
       store.remove(store.find(DB, block, 0, block.bytes.length));
-    this.#memory.changed(this.#client, key, block, ref !== 0);
-    return ref !== 0;
+    if (ref === 0) {
+      this.#memory.changed(this.#client, key, block, false);
+      return false;
+    }
+    leases.expired(DB, block, 0, block.bytes.length, time.now());
+    this.#memory.changed(this.#client, key, undefined, true);
+    return true;
   }
 
   #remove(key: string, block: Block): boolean {

@@ -70,7 +70,8 @@ export const leaseHandlers = {
       notify(session, request, 1, 'set');
       if (fill.expiry !== 0) notify(session, request, 1, 'expire');
       out.integer(1);
-    } else if (outcome === 'refused') {
+    } else if (outcome !== 'too large') {
+      if (outcome === 'stale') node.keyspace.changedStale(session, block, starts[1], lengths[1]);
       node.stats.leaseRefusals++;
       out.integer(0);
     } else {
@@ -124,6 +125,8 @@ export const leaseHandlers = {
     if (isCollection(session, ref)) return session.out.error(errors.wrongType);
     const freshUntil = ref === 0 || node.store.isStale(ref) ? undefined : node.store.freshUntil(ref);
     markStale(session, request, 1);
+    // No earlier load may replace a value that LEASE.RESTORE can make fresh again.
+    node.leases.table.changed(session.db, block, starts[1], lengths[1]);
     if (freshUntil === undefined) return replyLoad(session.out, undefined, 0);
     const [client, now] = [node.leases.clientOf(session), node.clock.monotonicMs()];
     const how = { leaseMs, freshUntil };
@@ -158,6 +161,7 @@ export const leaseHandlers = {
     let count = 0;
     for (let i = 1; i < request.count; i++) if (markStale(session, request, i)) count++;
     session.out.integer(count);
+    session.node.accountExternalBytes();
   },
 
   'lease.void'(session, request) {
@@ -304,7 +308,8 @@ function askAndWait(session: CommandSession, request: Request, waitMs: number): 
 
 /** Marks the key in argument `i` as stale, and voids its load lease. Returns whether the key had an entry. */
 function markStale(session: CommandSession, request: Request, i: number): boolean {
-  const { store } = session.node;
+  const { clock, keyspace, leases, store } = session.node;
+  const { block, starts, lengths } = request;
   const ref = locateKey(session, request, i);
   if (ref === 0) {
     deletedMissing(session, request, i);
@@ -313,7 +318,8 @@ function markStale(session: CommandSession, request: Request, i: number): boolea
   // An entry that is too large for the attribute is removed.
   const isKept = store.isStale(ref) || store.setFreshUntil(ref, store.now) !== 0;
   if (!isKept) store.remove(locateKey(session, request, i));
-  changedLifetimes(session, request, i);
+  leases.table.expired(session.db, block, starts[i], lengths[i], clock.monotonicMs());
+  keyspace.changedStale(session, block, starts[i], lengths[i], 'lifetimes');
   notify(session, request, i, isKept ? 'expire' : 'del');
   return true;
 }

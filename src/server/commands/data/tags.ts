@@ -30,7 +30,7 @@ function changeTags(session: CommandSession, request: Request, deletes: boolean)
   let count = 0;
   for (let i = 1; i < request.count; i++) {
     const ref = locateKey(session, request, i);
-    leases.table.tagChanged(session.db, block, starts[i], lengths[i]);
+    leases.table.tagChanged(session.db, block, starts[i], lengths[i], !deletes);
     if (ref === 0 || store.type(ref) !== TAG) {
       if (ref !== 0 && occupiesLibraryTag(session, request, i, ref)) deleteKey(session, request, i);
       if (deletes) store.removeMissing(session.db, block, starts[i], lengths[i], TAG);
