@@ -68,8 +68,8 @@ async function openNuthatch({ urls, lifetimeMs, near, maxLoads }: WayOptions): P
     read: (key, load) => cache.getOrLoad(key, load),
     invalidate: (key) => cache.delete(key),
     outdatedReads: () => {
-      const { keptHits, cluster } = cache.stats();
-      return keptHits + (cluster?.unleasedHits ?? 0);
+      const { staleHits, cluster } = cache.stats();
+      return staleHits + (cluster?.unleasedHits ?? 0);
     },
     close: () => cache.close(),
   };

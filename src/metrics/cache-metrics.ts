@@ -43,14 +43,9 @@ export const cacheMetrics: readonly CacheMetric[] = [
     name: 'nuthatch.cache.hits',
     kind: 'counter',
     unit: '{hit}',
-    help: 'Reads that found a value, by layer: near (in this process), remote (on the server), stale (past its ttl), kept (loaded here a moment ago, while the server could not store it)',
+    help: 'Reads that found a value, by layer: near (in this process), remote (on the server), stale (past its ttl)',
     labels: ['layer'],
-    read: ({ nearHits: near, hits: remote, staleHits: stale, keptHits: kept }) => ({
-      near,
-      remote,
-      stale,
-      kept,
-    }),
+    read: ({ nearHits: near, hits: remote, staleHits: stale }) => ({ near, remote, stale }),
   },
   {
     name: 'nuthatch.cache.misses',

@@ -35,7 +35,6 @@ test('a scrape has the counts of the cache', async () => {
     'hits_total{cache="shop:",layer="near"} 1',
     'hits_total{cache="shop:",layer="remote"} 0',
     'hits_total{cache="shop:",layer="stale"} 0',
-    'hits_total{cache="shop:",layer="kept"} 0',
   ]);
   assert.deepEqual(await lines(register, 'load_limit'), ['load_limit{cache="shop:",group="default"} 100']);
   const values = {

@@ -6,8 +6,6 @@ import { startTestCluster, type TestCluster } from '#layers/testing';
 import { eventually } from '../harness/eventually.js';
 import { asOwnProcess } from '../harness/own-process.js';
 
-/** Longer than an answer takes, also on a busy machine. */
-const ANSWER_MS = 1_000;
 /** So that no call fails because the machine is busy. */
 const PATIENT = { deadline: '10s', invalidationDeadline: '60s' } as const;
 
@@ -79,8 +77,10 @@ describe('a cache over a cluster of two shards with a replica each', () => {
     const doomed = keys.filter((key) => cluster.primaryOf(`kill:${key}`) === before);
     assert.ok(doomed.length > 0 && doomed.length < keys.length);
     await withoutPrimary('kill:row:0', async () => {
-      // The replica has all values, and serves them at once.
-      for (const key of doomed) assert.equal(await writer.get(key), 1, 'the replica has the value');
+      // The replica has all values. Once its read lease has ended, they only stand in for a database that fails.
+      const fail = () => Promise.reject(new Error('The database is down.'));
+      for (const key of doomed)
+        assert.equal(await writer.getOrLoad(key, fail), 1, 'the replica has the value');
       for (const [round, key] of doomed.entries()) {
         rows.set(key, 2 + round);
         await writer.delete(key);
@@ -93,7 +93,7 @@ describe('a cache over a cluster of two shards with a replica each', () => {
     // The restarted node is an empty replica, and does not return old values.
     for (const [round, key] of doomed.entries()) assert.equal(await load(key), 2 + round);
     const known = writer.stats().cluster;
-    assert.ok((known?.changes ?? 0) > 0 && (known?.unleasedHits ?? 0) > 0);
+    assert.ok((known?.changes ?? 0) > 0);
     assert.equal(writer.stats().pendingInvalidations, 0);
   });
 
@@ -171,38 +171,28 @@ describe('a cache over a cluster of two shards with a replica each', () => {
   });
 });
 
-test('while a primary is cut off, each process loads a key from its database once a second', async () => {
+test('while a primary is cut off, its values only stand in for a loader that fails', async () => {
   const cluster = await startTestCluster({ shards: 1, replicas: 1 });
   const caches = [1, 2].map(() =>
     createCache({ ...PATIENT, url: cluster.urls[0], near: { maxBytes: '1mb' } }),
   );
   try {
     await Promise.all(caches.map((cache) => cache.ready()));
+    await caches[0].set('k', 'old', { ttl: '1h' });
+    for (const cache of caches) assert.equal(await cache.get('k'), 'old');
     const primary = cluster.primaryOf('k');
     await Promise.all(cluster.nodes.filter((node) => node !== primary).map((node) => node.kill()));
     await eventually(
       async () => (await primary.control.status()).copy?.leaseLeftMs === 0,
       'the primary has lost its write lease',
     );
-    // Until then, a loaded value may be older than the loss of the lease.
-    const lostMs = performance.now();
-    await eventually(
-      () => performance.now() - lostMs > ANSWER_MS,
-      'the primary has been cut off for more than ${ANSWER_MS} ms',
-    );
     for (const cache of caches) {
-      const fromMs = performance.now();
-      let loads = 0;
-      while (loads < 3)
-        await cache.getOrLoad('k', () => {
-          loads++;
-          return 'v';
-        });
-      const seconds = (performance.now() - fromMs) / 1_000;
-      assert.ok(seconds > 2, `3 loads in ${seconds} s`);
-      const { keptHits, near } = cache.stats();
-      assert.ok(keptHits > 0);
-      assert.equal(near?.entries, 0);
+      await eventually(async () => (await cache.get('k')) === undefined, 'the read lease has ended');
+      for (const row of [1, 2, 3]) assert.equal(await cache.getOrLoad('k', () => row), row);
+      assert.equal(
+        await cache.getOrLoad('k', () => Promise.reject(new Error('The database is down.'))),
+        'old',
+      );
     }
   } finally {
     for (const cache of caches) cache.close();

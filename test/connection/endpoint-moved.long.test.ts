@@ -11,6 +11,7 @@ import { test } from 'vitest';
 import { createCache } from '#layers/client';
 import { Connection } from '#src/engines/connection/connection.js';
 import { utf8Text } from '#src/engines/connection/string-decoders.js';
+import { eventually } from '../harness/eventually.js';
 import { missingRedis, startRedis, type TestServer } from '../harness/servers.js';
 import { skipFor } from '../harness/skip.js';
 import { TcpProxy } from '../harness/tcp-proxy.js';
@@ -130,7 +131,7 @@ for (const count of [1, 2]) {
 }
 
 test(
-  'while the endpoint leads to the old primary, the cache reads its values and opens few connections',
+  'while the endpoint leads to the old primary, its values stand in for a failing loader, and the cache opens few connections',
   skipFor(missingRedis()),
   async (t) => {
     const redis = await ManagedRedis.start();
@@ -146,16 +147,21 @@ test(
     await redis.failOver();
     const before = redis.endpoint.connections;
     const deleted = cache.delete('gone');
+    const fail = () => Promise.reject(new Error('The database is down.'));
+    await eventually(async () => (await cache.get('kept')) === undefined, 'the demotion is noticed');
     const startMs = performance.now();
     let hits = 0;
     while (hits < 100) {
-      if ((await cache.get('kept')) === 1) hits++;
+      assert.equal(await cache.getOrLoad('kept', () => 2), 2);
+      // While the cache reconnects, it has no value to fall back to.
+      if ((await cache.getOrLoad('kept', fail).catch(() => 0)) === 1) hits++;
       await sleep(10);
     }
     const seconds = (performance.now() - startMs) / 1_000;
     const made = redis.endpoint.connections - before;
     // Each attempt opens three connections: for values, to detect the kind of server, and for events.
-    assert.ok(made <= 3 * (4 + seconds), `${made} connections in ${seconds} s`);
+    // Two more per second look for the primary.
+    assert.ok(made <= 3 * (4 + seconds) + 2 * (1 + seconds), `${made} connections in ${seconds} s`);
     redis.move();
     await deleted;
     assert.equal(await cache.get('gone'), undefined);

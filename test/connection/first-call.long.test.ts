@@ -90,6 +90,6 @@ for (const [name, { skip, start, url, options }] of Object.entries(ways)) {
       await cache.close();
     }
     assert.equal(found, 'cached');
-    assert.equal(connections, 2, 'one for values, one for what other caches there are');
+    assert.equal(connections, 4, 'one for values, one for the other caches, and two samples of the address');
   });
 }
