@@ -22,7 +22,7 @@ const plainChanges: readonly (readonly string[])[] = [
   ['FLUSHALL'],
 ];
 
-/** Asserts that the fill is refused, and that no client can read its value afterwards. */
+/** Asserts that the fill is refused, and that no client can read its value afterwards, unless as a stale one after an expiry. */
 async function assertRefused(
   loader: EngineClient,
   reader: EngineClient,
@@ -34,7 +34,8 @@ async function assertRefused(
   assert.equal(await loader.renew(key, token), false, `${by} ends the lease`);
   for (const client of [loader, reader]) {
     const answer = await client.read(key, 'look');
-    assert.notEqual(answer.value, 'from before', by);
+    if (by.startsWith('markStale')) assert.notEqual(answer.status, 'hit', by);
+    else assert.notEqual(answer.value, 'from before', by);
   }
 }
 

@@ -7,7 +7,12 @@ import { Fallbacks } from '#src/client/load/fallbacks.js';
 import { override } from '#src/client/mutant.testkit.js';
 import { AddressSamples } from '#src/engines/routing/behind/address-samples.pure.js';
 import { ROLE_VALID_MS, RoleWatch } from '#src/engines/routing/behind/role-watch.js';
-import { ioredisLibrary, nodeRedisLibrary, otherLibraries } from '../conformance/existing-clients.js';
+import {
+  ioredisLibrary,
+  MAIN_LIBRARIES,
+  nodeRedisLibrary,
+  otherLibraries,
+} from '../conformance/existing-clients.js';
 import { becomesTrue, eventually, succeeds } from '../harness/eventually.js';
 import { missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
 import { skipFor } from '../harness/skip.js';
@@ -91,7 +96,10 @@ describe('Redis', skipFor(missingRedis()), () => {
   const libraries = { ioredis: ioredisLibrary(), 'node-redis': nodeRedisLibrary(), ...otherLibraries() };
   for (const [name, { one }] of Object.entries(libraries))
     test(`${name}: a demotion is noticed, also by the first read of a new cache`, async (t) => {
-      const { client: redis, end } = await one(own.port);
+      const { client: redis, end } = await one(
+        own.port,
+        MAIN_LIBRARIES.includes(name) ? 'client:' : undefined,
+      );
       t.onTestFinished(end);
       await checkServerBehind(open(t, { redis }), demotion);
       await demotion.begin();

@@ -15,6 +15,7 @@ const keyless: ReadonlySet<unknown> = new Set([
   'CLIENT',
   'CLUSTER',
   'CONFIG',
+  'HELLO',
   'INFO',
   'PING',
   'SCRIPT',
