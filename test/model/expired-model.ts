@@ -42,6 +42,8 @@ interface Load {
   holdsLease: boolean;
   isOutdated: boolean;
   isVoid: boolean;
+  /** True if the server cannot know that the load has only been overtaken by expiries. */
+  isDoubtful?: boolean;
 }
 
 export async function checkExpiredLoads(engine: ModelEngine, runs: number): Promise<void> {
@@ -61,7 +63,7 @@ export async function checkExpiredLoads(engine: ModelEngine, runs: number): Prom
   await eventually(() => succeeds(Promise.all([reader.ready(), writer.ready()])), 'the caches are ready');
   const property = fc.asyncProperty(
     fc.array(steps, { minLength: MAX_STEPS, maxLength: MAX_STEPS }),
-    (drawn) => new Run(reader, writer).play(drawn),
+    (drawn) => new Run(reader, writer, engine.isRedis).play(drawn),
   );
   await fc.assert(property, {
     numRuns: Number(process.env['MODEL_RUNS'] ?? runs),
@@ -76,11 +78,13 @@ class Run {
   readonly #reader: Cache;
   readonly #writer: Cache;
   readonly #loads: Load[] = [];
+  readonly #isRedis: boolean;
   #lastValue = 0;
   #value = 0;
   #isFresh = false;
 
-  constructor(reader: Cache, writer: Cache) {
+  constructor(reader: Cache, writer: Cache, isRedis: boolean) {
+    this.#isRedis = isRedis;
     this.#reader = reader;
     this.#writer = writer;
   }
@@ -136,6 +140,7 @@ class Run {
       if (newest === undefined) return;
       await writer[change === 'expire new tag' ? 'expireByTag' : 'deleteByTag'](tagOf(newest.value));
       newest[change === 'expire new tag' ? 'isOutdated' : 'isVoid'] = true;
+      newest.isDoubtful = this.#isRedis;
     } else if (change !== 'nothing') {
       if (change === 'delete') await writer.delete(KEY);
       if (change === 'deleteByTag') await writer.deleteByTag(TAG);
@@ -154,7 +159,7 @@ class Run {
     if (!isStored) assert.equal(found?.value, this.#value, 'a refused fill changes nothing');
     if (load.isVoid) assert.ok(!isStored, 'a result is stored after a delete');
     else if (load.value < this.#value) assert.ok(!isStored, 'the value goes back in time');
-    else if (!load.isOutdated || load.replaces === this.#value)
+    else if (!load.isOutdated || (load.replaces === this.#value && !load.isDoubtful))
       assert.ok(isStored, 'the value does not advance');
     if (!isStored) return;
     this.#value = load.value;

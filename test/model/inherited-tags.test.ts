@@ -154,6 +154,22 @@ for (const [readerAt, [readerName, reader]] of Object.entries(readers).entries()
   });
 }
 
+test('a delete through an adapter reaches the values that were built from its key', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache();
+  const [manager, store] = [createCacheManager(cache), createKeyvStore(cache)];
+  let row = 1;
+  const inStore = async () => (await store.get('inner')) ?? store.set('inner', `${row}`).then(() => `${row}`);
+  const page = () =>
+    manager.wrap('outer', async () => [await manager.wrap('inner', () => row), await inStore()]);
+  assert.deepEqual(await read(world, page()), [1, '1']);
+  row = 2;
+  await read(world, manager.del('inner'));
+  assert.deepEqual(await read(world, page()), [2, '1']);
+  await read(world, store.delete('inner'));
+  assert.deepEqual(await read(world, page()), [2, '2']);
+});
+
 async function findFault(
   world: CacheWorld,
   [here, elsewhere]: Cache[],

@@ -3,10 +3,13 @@ import assert from 'node:assert/strict';
 import { test } from 'vitest';
 import { LoadLeases } from '#layers/store';
 import { override } from '#src/client/mutant.testkit.js';
+import { OutdatedLoads } from '#src/engines/drivers/redis/outdated-loads.js';
 import { LeaseTable } from '#src/store/lease-table.js';
+import { ioredisLibrary } from '../conformance/existing-clients.js';
+import { missingRedis } from '../harness/servers.js';
 import { skipFor } from '../harness/skip.js';
 import { sized } from '../harness/test-size.js';
-import { clusterEngine, type ModelEngine, memoryEngine, nodeEngine } from './engines.js';
+import { clusterEngine, type ModelEngine, memoryEngine, nodeEngine, redisEngine } from './engines.js';
 import { checkExpiredLoads } from './expired-model.js';
 
 const RUNS = sized({ usual: 30, full: 500 });
@@ -22,6 +25,21 @@ function testOn(name: string, start: () => Promise<ModelEngine>, skip: string | 
 testOn('memory', memoryEngine);
 testOn('a node', nodeEngine);
 testOn('a cluster of three shards', clusterEngine);
+testOn('Redis', redisEngine, missingRedis());
+testOn('a Redis Cluster', () => redisEngine({ isCluster: true }), missingRedis());
+testOn('ioredis', () => redisEngine({ makeClient: ioredisLibrary().one }), missingRedis());
+
+test('the model detects the mutants of Redis', skipFor(missingRedis()), async (t) => {
+  const engine = await redisEngine();
+  t.onTestFinished(() => engine.stop());
+  for (const [apply, symptom] of [
+    [override(OutdatedLoads, 'take', () => () => undefined), /does not advance/],
+    [override(OutdatedLoads, 'unprovenTags', () => () => []), /after a delete/],
+  ] as const) {
+    const undo = apply();
+    await assert.rejects(checkExpiredLoads(engine, 500).finally(undo), symptom);
+  }
+});
 
 const mutants = {
   forgetsOutdatedLoads: {

@@ -106,6 +106,19 @@ test('a delete refuses a value whose loader has read the key and is still runnin
   assert.deepEqual(earlier.value, [1]);
 });
 
+test('inside a transaction, get misses the values that were built from a key that it has deleted', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache();
+  await read(
+    world,
+    frameOf(cache, () => cache.getOrLoad('user:1', () => 1)),
+  );
+  const afterDeleteOf = (key: string) =>
+    cache.transaction(() => cache.delete(key).then(() => cache.get('frame')));
+  assert.deepEqual(await read(world, afterDeleteOf('user:2')), [1]);
+  assert.equal(await read(world, afterDeleteOf('user:1')), undefined);
+});
+
 test('an expired key leaves the values that were built from it for their grace period', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ staleIfError: '1h' });

@@ -79,11 +79,11 @@ export class TransactionReads {
     return { value: undefined, ticket: { stale: undefined, set: async () => false, release: () => {} } };
   }
 
-  /** Tells whether the transaction has invalidated the value of a key. Only tags need a request to the server. */
+  /** Tells whether the transaction has invalidated the value of a key, or something that it was built from. */
   isInvalidated(transaction: Transaction, name: string): boolean | Promise<boolean> {
     const all = transaction.allChangesOf(this.#core);
     if (all.some((changes) => changes.coversKey(name))) return true;
-    if (all.every((changes) => changes.tags.size === 0)) return false;
+    if (all.every((changes) => changes.isEmpty)) return false;
     return this.#cache.dispatcher.ask(name, 'nested look').then(
       (answer) => answer.isThere && all.some((changes) => changes.coversTags(answer.tags)),
       () => true,

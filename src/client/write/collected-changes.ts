@@ -3,11 +3,14 @@
  * Writer. It keeps each key, tag and prefix once, and stores no value, because it cannot know whether that will be committed.
  */
 import {
+  ANY_KEY,
   ClientError,
   type InvalidationKind,
   InvalidationPending,
   isDenied,
-  tagName,
+  isKeyTag,
+  isTagOfOneKey,
+  tagIn,
   tagText,
   warnOnce,
 } from '../../engines/index.js';
@@ -87,7 +90,19 @@ export class CollectedChanges implements Changes {
 
   /** @param names The names of a value's tags, or undefined if they are unknown. */
   coversTags(names: readonly string[] | undefined): boolean {
-    return [...this.tags.keys()].some((tag) => names?.includes(tagName(this.#core.prefix, tag)) ?? true);
+    const { marks, prefix } = this.#core;
+    const covers = (name: string): boolean => {
+      const tag = tagIn(prefix, name) ?? '';
+      if (isTagOfOneKey(tag)) return this.keys.has(marks.tags.keyIn(tag));
+      if (tag === ANY_KEY) return this.prefixes.size > 0;
+      // A group may stand for any key or tag.
+      return this.tags.has(tag) || isKeyTag(tag);
+    };
+    return !this.isEmpty && (names?.some(covers) ?? true);
+  }
+
+  get isEmpty(): boolean {
+    return this.keys.size + this.tags.size + this.prefixes.size === 0;
   }
 
   moveTo(outer: CollectedChanges): void {

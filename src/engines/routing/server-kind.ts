@@ -45,7 +45,7 @@ export function parseServerInfo(info: unknown, mode: string): FoundServer {
   if (nuthatch !== undefined)
     return { kind: 'nuthatch', version: nuthatch, mode, clusterId: field('nuthatch_cluster_id') };
   const valkey = field('valkey_version');
-  const isDirect = isDirectServer(text);
+  const isDirect = isDirectServer(replyToString(info));
   if (valkey !== undefined) return { kind: 'valkey', version: valkey, mode, isDirect };
   return { kind: 'redis', version: field('redis_version') ?? 'unknown', mode, isDirect };
 }

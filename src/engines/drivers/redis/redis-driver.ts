@@ -41,6 +41,7 @@ import type { LeaseWaits } from './lease-waits.js';
 import { beginWriteScript } from './lua/begin-write.js';
 import { failScript } from './lua/fail.js';
 import { fillScript } from './lua/fill.js';
+import { fillStaleScript } from './lua/fill-stale.js';
 import { forceScript, restoreScript } from './lua/force.js';
 import { forgetFailureScript } from './lua/forget-failure.js';
 import { incrementScript, UNOPENED_TAGS } from './lua/increment.js';
@@ -51,7 +52,11 @@ import { putScript } from './lua/put.js';
 import { readScript } from './lua/read.js';
 import { removeIfLeasedScript, removeScript } from './lua/remove.js';
 import { renewScript } from './lua/renew.js';
+
 import { DELETED_TAG_MS, isMarked, reportingMarks } from './lua/report-marks.js';
+
+import { OutdatedLoads, type StaleEntry } from './outdated-loads.js';
+
 import { type Entry, PlainLeases } from './plain-leases.js';
 import type { RedisDriverParts } from './redis-driver-parts.js';
 import { type ScriptCall, ScriptCalls } from './script-calls.js';
@@ -113,6 +118,7 @@ export class RedisDriver implements Engine {
   readonly #tagged: TaggedReads;
   readonly #tokens: LeaseTokens;
   readonly #leaseTimes = new LeaseTimes();
+  readonly #outdated = new OutdatedLoads();
   readonly #unused: UnusedLeases;
   readonly #leaseMs: number;
   readonly #leaseNow: () => number;
@@ -277,6 +283,7 @@ export class RedisDriver implements Engine {
     args.push(...this.history.argumentsFor(key, verdict));
     const takeAll = (reply: Reply<unknown>): R => {
       this.#takeLeaseTime(key, reply, typeof mode === 'object' ? undefined : newToken);
+      this.#outdated.granted(reply, tags?.header, newToken);
       return take(reply);
     };
     const options = { deadlineMs, decode, take: takeAll, failed, canWait: true, isRead: true };
@@ -335,10 +342,40 @@ export class RedisDriver implements Engine {
   fill(key: string, token: string, payload: Payload, deadlineMs: number): Promise<boolean> {
     return this.#valueLimit.send(key, payload.data, deadlineMs, () => {
       const lease = this.#leaseTimes.take(token);
-      return hasTags(payload)
+      const stale = this.#outdated.take(ownPartOf(token), payload);
+      const filled = hasTags(payload)
         ? this.#fillWithTags(key, token, payload, lease, deadlineMs)
         : this.#fill(key, token, entryOf(payload, undefined), lease, deadlineMs);
+      if (stale === undefined) return filled;
+      const endMs = this.#parts.time.now() + deadlineMs;
+      return filled.then((isStored) => isStored || this.#fillStale(key, token, payload, stale, endMs));
     });
+  }
+
+  /** Stores the result of a refused fill as a stale value, if that is safe (see outdated-loads.ts). The fill stays refused. */
+  async #fillStale(
+    key: string,
+    token: string,
+    payload: Payload,
+    stale: StaleEntry,
+    endMs: number,
+  ): Promise<false> {
+    const open = (tags: readonly string[]) => this.tags.openForLoad(tags, lifeMsOf(payload), endMs);
+    try {
+      const { tags: names = [] } = payload;
+      const tags = names.length === 0 ? undefined : await open(names);
+      const unproven = tags === undefined ? [] : this.#outdated.unprovenTags(stale, tags.header);
+      if (
+        unproven.length > 0 &&
+        (await open(unproven.map((at) => names[at]))).unchangedSinceMs > createdAtMs(token)
+      )
+        return false;
+      const args = [stale.proof, ...entryOf(payload, tags)];
+      await this.#write(fillStaleScript, key, args, leftMs(endMs, this.#parts.time));
+    } catch {
+      // The previous stale value stays, and the next read refreshes it.
+    }
+    return false;
   }
 
   async #fillWithTags(
@@ -480,7 +517,8 @@ export class RedisDriver implements Engine {
   }
 
   readonly #repeatInvalidation: Repeat = async (key, deadlineMs) => {
-    const send = (): Promise<boolean> => this.#write(markLoadedStaleScript, key, [], deadlineMs, INVALIDATION);
+    const send = (): Promise<boolean> =>
+      this.#write(markLoadedStaleScript, key, [], deadlineMs, INVALIDATION);
     await (this.#options.marks?.write(key, 'expire', deadlineMs, send) ?? send());
     this.#tellInvalidated(key);
   };
@@ -749,6 +787,11 @@ export class RedisDriver implements Engine {
   #tellInvalidated(key: string | undefined): void {
     if (tracksFromStart(this.#options.near)) this.#listener.onInvalidated(key, this.#node);
   }
+}
+
+/** Returns the token that this driver has created, without the stamp and the load lease that it shares. */
+function ownPartOf(token: string): string {
+  return bareToken(token).split('/').at(-1) as string;
 }
 
 function isOne(count: number): unknown {

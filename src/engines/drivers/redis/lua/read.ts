@@ -1,5 +1,6 @@
 import { SHARED_PERIODS } from '../../../../store/index.js';
 import { compareTags } from './apply-tag-changes.js';
+import { entryIdentity } from './fill-stale.js';
 import { checkValue, serverHistory, stampToken } from './history.js';
 import { luaScript } from './lua-script.js';
 import { openKey, readValue } from './open-key.js';
@@ -23,7 +24,7 @@ export function holderOf(token: string): number {
  * On a hit, the script returns before it defines the functions for writing, which saves time. A server that is out of
  * memory grants no load lease. A replica that has no value replies with an error. If the entry records that the loader
  * found nothing, `value` is false, which Redis sends as nil. A `load` reply ends with the server's time in microseconds,
- * if scripts may read it.
+ * if scripts may read it. A `refresh` reply for a stale entry ends with the proof that fill-stale.ts needs.
  */
 export const readScript = luaScript(
   openKey,
@@ -93,6 +94,7 @@ if kind == '-' and not isGranted and string.find(refusal.err, 'READONLY', 1, tru
 if kind == '-' then return {'load', isGranted and stamped(token), isGranted and leaseMs or 0, nowUs} end
 -- An early refresh is pointless if its result cannot be stored.
 if isFresh and not isGranted then return {'hit', value, freshMs, load} end
-return {'refresh', value, isFresh and 0 or now - fresh, load, isGranted and stamped(token)}
+local proof = isGranted and not isFresh and now .. ' ' .. ${entryIdentity} or nil
+return {'refresh', value, isFresh and 0 or now - fresh, load, isGranted and stamped(token), proof}
 `,
 );

@@ -77,6 +77,8 @@ export class ScriptsWithClock {
     // Tests may omit the last argument of `put`, which is the tag header.
     const all = name === 'put' && args.length === UNTAGGED_PUT ? [...args, ''] : args;
     const reply = await this.connection.call(['EVAL', timed[name].source, 1, key, ...all, this.nowMs], TEXT);
+    // test/model/expired-model.ts tests the proof at the end of a `refresh` reply.
+    if (Array.isArray(reply) && reply[0] === 'refresh') return reply.slice(0, 5);
     // A `load` reply ends with the real time of the server. test/redis/plain-leases.long.test.ts depends on that.
     return Array.isArray(reply) && reply[0] === 'load' ? reply.slice(0, 3) : reply;
   }
