@@ -60,7 +60,10 @@ test('an outage is logged in a few lines, from its start to its end', async (t) 
   await cache.getOrLoad('a', () => 1);
   await cache.settled();
   assert.deepEqual(lines, []);
-  assert.ok(proxy.connections <= 2, 'there is one for calls and one to count processes, but no change feed');
+  assert.ok(
+    proxy.connections <= 4,
+    'there is one for calls, one to count processes and two samples, but no change feed',
+  );
 
   proxy.targetPort = await freePort();
   proxy.cut();

@@ -20,7 +20,7 @@ test('a process that awaits none of its writes ends normally, and events report 
     once(child, 'close'),
   ]);
   assert.deepEqual([status, problems], [0, '']);
-  assert.equal(output, 'clear, delete, expire, put, to delete, to expire, to set');
+  assert.equal(output, '*, clear, delete, expire, put, to delete, to expire, to set');
 });
 
 test('a process without a listener gets one warning if its caches cannot be reached', async (t) => {
