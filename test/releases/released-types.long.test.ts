@@ -40,6 +40,7 @@ const ACCEPTED: readonly (readonly [RegExp, string])[] = [
   // A release may remove what the previous one has marked as deprecated.
   [/^export \{[^}]*\} from '\.\/deprecated\/.*\n/gm, ''],
   [/(interface NearStats \{[^}]*?) *readonly staleHits: number;\n/g, '$1'],
+  [/ *(?:readonly )?keptHits: number;\n/g, ''],
   // Only the library creates statistics, so a field may become required.
   [/\breadonly (servedFromMemory|channel)\?:/g, 'readonly $1:'],
   // The type of a read differs only where it was wrong, which is for the parts of a value that have toJSON.

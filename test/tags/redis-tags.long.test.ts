@@ -224,7 +224,7 @@ describe('tags on a Redis server that evicts by LFU', skipFor(missingRedis()), (
     ['denies DUMP', 'ACL SETUSER default -dump'],
     ['denies RESTORE', 'ACL SETUSER default -restore'],
   ]) {
-    test(`if the server ${reason}, tags are deleted with one error on each connection`, async (t) => {
+    test(`if the server ${reason}, only the first delete of a tag on each connection causes errors`, async (t) => {
       const { admin, newCache } = await start(t);
       const [name, ...args] = command.split(' ');
       await admin.call(name, args);
@@ -241,7 +241,7 @@ describe('tags on a Redis server that evicts by LFU', skipFor(missingRedis()), (
           await cache.deleteByTag(tag);
           assert.equal(await cache.get('k'), undefined);
         }
-        assert.equal(await errors(), connections);
+        assert.equal(await errors(), 2 * connections, 'one for the tag, and one for its group');
         await admin.call('CLIENT', 'KILL', 'TYPE', 'normal');
       }
     });

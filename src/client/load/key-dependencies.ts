@@ -54,7 +54,7 @@ export class KeyDependencies {
     const pending: Promise<void>[] = [];
     for (const name of names) {
       const mark = this.#markOf(name);
-      if (mark === undefined) break;
+      if (mark === undefined || !this.areMarked) break;
       if (mark.untilMs < nowMs + neededMs) this.#send(marks, name, mark, neededMs + loadMs);
       if (mark.sent !== undefined) pending.push(mark.sent);
     }

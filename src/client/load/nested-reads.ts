@@ -58,6 +58,7 @@ export interface LoadedKey {
 interface OuterRequest {
   readonly owner: LoadOwner;
   readonly options: ResolvedLoadOptions;
+  readonly outer: NestedReads | undefined;
 }
 
 /** The keys of one read. */
@@ -116,6 +117,7 @@ export class NestedReads {
   readonly #cache: LoadServices;
   readonly #permit: LoadPermit;
   readonly #options: ResolvedLoadOptions;
+  readonly #outer: NestedReads | undefined;
   /** The keys that the loader is loading. */
   readonly #keys: readonly LoadedKey[];
   /** The same keys by their names. A loader that only queries a tracked pool never needs this. */
@@ -135,11 +137,12 @@ export class NestedReads {
 
   constructor(
     cache: LoadServices,
-    { owner, options }: OuterRequest,
+    { owner, options, outer }: OuterRequest,
     permit: LoadPermit,
     keys: readonly LoadedKey[],
   ) {
     this.#options = options;
+    this.#outer = outer;
     this.#cache = cache;
     this.#permit = permit;
     this.#keys = keys;
@@ -199,6 +202,8 @@ export class NestedReads {
   /** This is public so that a mutant can override it. */
   markKeys({ marks, names }: ReadKeys, dependencies: KeyDependencies): Promise<unknown> | undefined {
     if (marks === undefined) return undefined;
+    // A mark is a write, for which a replica would also cost the client its connection.
+    dependencies.areMarked &&= this.#mayBeStored;
     const { prefix } = marks.tags;
     if (prefix !== this.#cache.codec.prefix) return void names.map((name) => this.#dependOn(prefix, name));
     const { ttlMs, hardTimeoutMs } = this.#options;
@@ -288,6 +293,12 @@ export class NestedReads {
     const passed = others.map((other) => other.#cache === this.#cache && other.afterBarriers(async () => {}));
     await Promise.all([marks && dependencies.mark(marks, names, 0), ...passed]);
     for (const other of others) other.hasUnknownTags ||= !dependencies.areMarked;
+  }
+
+  /** False if neither this load nor one that waits for it has a load lease. */
+  get #mayBeStored(): boolean {
+    if (this.#keys.some(({ answer }) => answer?.token !== undefined)) return true;
+    return this.#outer !== undefined && this.#outer.#mayBeStored;
   }
 
   get #ownDependencies(): KeyDependencies {
