@@ -41,7 +41,8 @@ test('each node of a ring and each region gets commands of bounded size', async 
   const nodes = [a, b, region];
   for (const { admin } of nodes) await admin.call('CONFIG', 'RESETSTAT');
   await Promise.all([
-    ...tagsOf(MAX_BATCH_TAGS + 1).map((tag) => cache.deleteByTag(tag)),
+    // Each tag is sent with its group.
+    ...tagsOf(MAX_BATCH_TAGS / 2 + 1).map((tag) => cache.deleteByTag(tag)),
     ...['x', 'y'].map((tag) => cache.expireByTag(tag)),
   ]);
   await cache.settled();

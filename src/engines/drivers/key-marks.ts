@@ -111,7 +111,7 @@ export class KeyMarks {
   invalidateGroupOf(name: string, kind: InvalidationKind, deadlineMs: number): Promise<void> | undefined {
     const tag = tagIn(this.tags.prefix, name);
     const group = tag && groupOfTag(tag);
-    return group ? this.#invalidate(group, kind, deadlineMs) : undefined;
+    return group ? this.#invalidate(group, kind, deadlineMs).catch(warnIfDenied) : undefined;
   }
 
   /** Deletes all values that were built from any key. Call this after keys have been deleted without their names. */

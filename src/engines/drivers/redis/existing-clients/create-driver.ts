@@ -27,13 +27,16 @@ export function createExistingClientDriver(
   guardTag?: GuardTag,
 ): RedisDriver {
   const random = createRandom();
-  let isDirect = false;
-  const askIfDirect = (): void => {
+  /** It is undefined until `ready` or a write has asked, because that would connect a lazy client. While it is not true, each write takes a second round trip to look for marks. */
+  let isDirect: boolean | undefined;
+  const seesOtherKeys = (): boolean => {
+    if (isDirect !== undefined || !caller.isOfOneServer) return isDirect === true;
     const take = (info: Reply<string>): void => {
       isDirect = isDirectServer(replyToString(info));
     };
-    // If the question fails, each write takes a second round trip to look for marks.
+    isDirect = false;
     caller.call(['INFO', 'server'], { deadlineMs: READY_MS, decode: utf8Text, take }).catch(() => {});
+    return false;
   };
   const keysOfPrimaries = async (deadlineMs: number): Promise<Uint8Array[]> => {
     const slots = await readSlots(caller.withoutPrefix, deadlineMs);
@@ -44,7 +47,7 @@ export function createExistingClientDriver(
     {
       caller,
       readsDirectly: caller.isOfOneServer,
-      seesOtherKeys: () => isDirect,
+      seesOtherKeys,
       isCluster: caller.isCluster,
       keysOfPrimaries: caller.isCluster ? keysOfPrimaries : undefined,
       time,
@@ -54,6 +57,7 @@ export function createExistingClientDriver(
       description: `redis over ${caller.library}`,
       ready: async () => {
         await becomesReady(caller, time);
+        seesOtherKeys();
         const runScript = (...keys: string[]) =>
           caller.call(['EVAL', refuseNodes, keys.length, ...keys], { deadlineMs: READY_MS });
         // Some services refuse scripts without keys, and others restrict which keys a user may access. So the script is
@@ -69,8 +73,7 @@ export function createExistingClientDriver(
   );
   caller.listen((problem) => {
     listener.onReachability(problem, options.node ?? 0);
-    isDirect = false;
-    if (problem === undefined && caller.isOfOneServer) askIfDirect();
+    isDirect = undefined;
     if (problem === undefined) driver.connected();
     else driver.disconnected();
   });
