@@ -129,7 +129,9 @@ export class Miss {
     const { schema, waitTimeoutMs: maxPauseMs } = load.request.options;
     const options = { ask: (mode: ReadMode) => this.#ask(mode), mode: modeOf(load), schema, maxPauseMs };
     this.#wasUnreadable = true;
-    return this.#obtain((onWait) => this.#cache.unreadable.reload(load.key, hit, { ...options, onWait }));
+    return this.#obtain((onWait) =>
+      this.#cache.unreadable.reload(load.key, hit, { ...options, onWait, mayAdd: true }),
+    );
   }
 
   /** Handles a hit that arrives after a wait, or after the key has been marked as stale. */

@@ -14,9 +14,12 @@
  * this. A server that is out of memory never grants a load lease. Also, the process that holds the lease may be the one
  * that writes the unreadable values.
  *
- * Two versions of an application may each reject the values of the other, and would then replace them as fast as they
+ * If the value only has another `version`, it stays fresh, and the load adds to it (other-versions.ts). The other processes of this
+ * version then keep pausing until that load has ended.
+ *
+ * Two schemas may each reject the values of the other, and would then replace them as fast as they
  * can load. A process therefore replaces the value of a key only once per INTERVAL_MS. If it has to do so again, it
- * keeps the load lease until the interval ends. Meanwhile, the other version is served, and the callers of this version
+ * keeps the load lease until the interval ends. Meanwhile, the other schema's value is served, and the callers of this one
  * gather to share the next load.
  */
 
@@ -25,8 +28,9 @@ import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
 import type { NearValues } from '../near/near-values.js';
 import type { Schema } from '../values/schema.js';
 import { readAnswer, type ValueCodec } from '../values/stored-value.js';
-import { noteUnreadable } from '../values/unreadable-reports.js';
+import { noteUnreadable, otherVersionOf } from '../values/unreadable-reports.js';
 import type { LoadWaiters } from './load-waiters.js';
+import { keepOtherVersions } from './other-versions.js';
 
 const PAUSES_MS: readonly number[] = [25, 50, 100, 200, 400];
 const INTERVAL_MS = 100;
@@ -49,6 +53,8 @@ interface ReloadOptions {
   readonly schema: Schema | undefined;
   /** The longest time that the caller may be delayed until the end of the interval. */
   readonly maxPauseMs: number;
+  /** True if a value of another version may stay. A ticket needs a longer load lease than that allows. */
+  readonly mayAdd?: boolean;
   /** Called before each pause in which another process has the load lease. */
   readonly onWait?: (() => void) | undefined;
 }
@@ -69,7 +75,11 @@ export class UnreadableValues {
     const { ask, mode, schema } = options;
     const { deadlineMs } = dispatcher;
     noteUnreadable(codec, name, unreadable, schema, { isReloaded: true });
-    for (const pauseMs of PAUSES_MS) {
+    const mayAdd = (answer: Answer): boolean =>
+      options.mayAdd === true && otherVersionOf(codec, answer, schema) !== undefined;
+    const giveUpMs = time.now() + (mayAdd(unreadable) ? options.maxPauseMs : 0);
+    for (let round = 0; round < PAUSES_MS.length || time.now() < giveUpMs; round++) {
+      const pauseMs = PAUSES_MS[Math.min(round, PAUSES_MS.length - 1)];
       const since = waiters.sequence;
       const answer = await ask('early');
       const isReadable = readAnswer(codec, answer, schema) !== undefined;
@@ -83,6 +93,8 @@ export class UnreadableValues {
       const { ms, staleMs, token } = answer;
       // Marking the key as stale requires a load lease token, and a node that is not partitioned from its cluster.
       if (token === undefined || staleMs !== undefined) return answer;
+      if (!isReadable && ms === 0 && answer.isThere && mayAdd(answer))
+        return this.#prepareToAdd(name, answer, token, ask);
       if (!isReadable && ms === 0) break;
       // The value has been replaced or invalidated in the meantime. The short load lease is exchanged for a normal one.
       await dispatcher.engine.fail(name, token, '', 0, deadlineMs);
@@ -97,6 +109,23 @@ export class UnreadableValues {
     // A part without this schema may have put the value into the near cache.
     near?.invalidate(name);
     return ask(mode);
+  }
+
+  /** The renewal gives the short load lease of an early refresh its normal duration. */
+  async #prepareToAdd(
+    name: string,
+    grant: Answer,
+    token: string,
+    ask: ReloadOptions['ask'],
+  ): Promise<Answer> {
+    const { codec, dispatcher, time } = this.#options;
+    const sentMs = time.now();
+    const [hit] = await Promise.all([
+      ask('nested look'),
+      dispatcher.engine.renew(name, token, dispatcher.deadlineMs),
+    ]);
+    keepOtherVersions(codec, grant, hit, sentMs);
+    return grant;
   }
 
   #remember(name: string): void {

@@ -83,6 +83,60 @@ test('a delete by any version removes the value of every other one', async () =>
     }
 });
 
+test('versions that take turns load a key once each, until it is invalidated or the first value expires', async () => {
+  for (const setup of setups)
+    for (const change of ['delete', 'deleteByTag', 'expire', 'the ttl'] as const) {
+      const world = new CacheWorld();
+      const loads: unknown[] = [];
+      const parts = [undefined, 1, 2].map((version) =>
+        world.cache({ ...setup, jitter: 0, earlyRefresh: false }).part('user:', { version }),
+      );
+      const readAll = async (): Promise<void> => {
+        for (const at of [0, 1, 2, 0, 2, 1]) {
+          const load = () => ({ text: `größe ${loads.push(at) && at}` });
+          const loaded = parts[at].getOrLoad('1', load, { tags: [`tag${at}`], ttl: at === 0 ? '1m' : '1h' });
+          assert.deepEqual(await read(world, loaded), { text: `größe ${at}` });
+        }
+      };
+      await readAll();
+      assert.deepEqual(loads, [0, 1, 2]);
+      if (change === 'the ttl') await world.pass(55_000);
+      else await read(world, parts[2][change](change === 'deleteByTag' ? 'tag0' : '1'));
+      await readAll();
+      assert.deepEqual(loads, [0, 1, 2, 0, 1, 2], change);
+    }
+});
+
+test('a version that adds its value brings back no other one that is deleted during its load', async () => {
+  for (const change of ['delete', 'deleteByTag'] as const) {
+    const world = new CacheWorld();
+    const [before, after] = [1, 2].map((version) => world.cache().part('user:', { version }));
+    await read(
+      world,
+      before.getOrLoad('1', () => 'old', { tags: ['1'] }),
+    );
+    await read(
+      world,
+      after.getOrLoad('1', () => before[change]('1').then(() => 'new')),
+    );
+    assert.equal(await read(world, before.get('1')), undefined, change);
+  }
+});
+
+test('the processes of a new version share a slow load, while the previous version keeps its hits', async () => {
+  const world = new CacheWorld();
+  const before = world.cache().part('user:');
+  await read(world, before.set('1', 'old'));
+  let loads = 0;
+  const load = () => world.after(4_000, () => ++loads);
+  const loaded = Promise.all(
+    [1, 2, 3].map(() => world.cache().part('user:', { version: 2 }).getOrLoad('1', load)),
+  );
+  await world.pass(2_000);
+  assert.equal(await read(world, before.get('1'), 0), 'old');
+  assert.deepEqual(await read(world, loaded, 3_000), [1, 1, 1]);
+});
+
 test('a stale value of another version is no fallback', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ staleWhileRevalidate: '1h', staleIfError: '1h' });

@@ -1,15 +1,17 @@
 /**
  * The `version` of a part. All versions share a key, so every delete reaches them. A header before the data names the version
- * that has stored it, and the others treat that value like one that their schema rejects:
+ * that has stored it. During a deployment, an entry can hold the data of several versions (load/other-versions.ts):
  *
- *   ~ \0 v VERSION \0 DATA
+ *   one version        ~ \0 v VERSION \0 DATA
+ *   several versions   ~ \0 m BYTES:VERSION BYTES:VERSION ... \0 DATA DATA ...      A part without a version has an empty one.
  *
- * Neither built-in serializer can decode such data, so a library without versions treats it as missing too.
+ * Neither built-in serializer can decode such data, so a library without versions treats it as missing.
  */
 import { BoundedMap } from '../../base/index.js';
 import type { Schema } from './schema.js';
 
 const START = '~\0v';
+const SEVERAL = '~\0m';
 const END = '\0';
 export const MAX_VERSION_CHARS = 64;
 const VERSION = new RegExp(`^[!-~]{1,${MAX_VERSION_CHARS}}$`);
@@ -70,7 +72,7 @@ export function withVersion(data: string | Uint8Array, version: string | undefin
 }
 
 export function versionIn(data: string | Uint8Array): string | undefined {
-  if (data[1] !== (typeof data === 'string' ? '\0' : 0)) return undefined;
+  if (!mayHaveHeader(data)) return undefined;
   const head = typeof data === 'string' ? data : String.fromCharCode(...data.subarray(0, MAX_HEADER_CHARS));
   const version = head.slice(START.length, Math.max(0, head.indexOf(END, START.length)));
   return head.startsWith(START) && VERSION.test(version) ? version : undefined;
@@ -81,4 +83,39 @@ export function withoutVersion(data: string | Uint8Array, version: string | unde
   if (version === undefined) return data;
   const length = START.length + version.length + END.length;
   return typeof data === 'string' ? data.slice(length) : data.subarray(length);
+}
+
+/** Returns the data of each version in an entry, as that version alone would have stored it. */
+export function splitVersions(data: string | Uint8Array): (string | Uint8Array)[] {
+  if (!mayHaveHeader(data) || data[2] !== (typeof data === 'string' ? 'm' : 0x6d)) return [data];
+  const bytes = Buffer.from(data);
+  let end = bytes.indexOf(END, SEVERAL.length) + 1;
+  const header = bytes.toString('latin1', 0, end);
+  const found = Array.from(
+    header.slice(SEVERAL.length).matchAll(/(\d+):([!-~]*)/g),
+    ([, length, version]) => {
+      const own = bytes.subarray(end, (end += Number(length)));
+      return withVersion(typeof data === 'string' ? own.toString() : own, version || undefined);
+    },
+  );
+  return header.startsWith(SEVERAL) && end === bytes.length && found.length > 0 ? found : [data];
+}
+
+/** Undoes `splitVersions`. */
+export function joinVersions(all: readonly (string | Uint8Array)[]): string | Uint8Array {
+  const bare = all.map((data) => Buffer.from(withoutVersion(data, versionIn(data))));
+  const header = all.map((data, at) => `${bare[at].length}:${versionIn(data) ?? ''}`).join(' ');
+  const joined = Buffer.concat([Buffer.from(SEVERAL + header + END), ...bare]);
+  return all.every((data) => typeof data === 'string') ? joined.toString() : joined;
+}
+
+/** Returns the data of one version in an entry, or else that of another. */
+export function pickVersion(data: string | Uint8Array, version: string | undefined): string | Uint8Array {
+  if (!mayHaveHeader(data)) return data;
+  const all = splitVersions(data);
+  return all.find((one) => versionIn(one) === version) ?? all[0];
+}
+
+function mayHaveHeader(data: string | Uint8Array): boolean {
+  return data[1] === (typeof data === 'string' ? '\0' : 0);
 }

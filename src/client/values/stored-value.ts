@@ -37,7 +37,14 @@ import { replacing } from './class-ids.js';
 import { cloneJson } from './json-cloner.pure.js';
 import { type JsonTemplate, markedTemplateOf, templateOf } from './json-template.js';
 import { hasMark } from './marks.js';
-import { checksValues, versionIn, versionOf, withoutVersion, withVersion } from './part-versions.js';
+import {
+  checksValues,
+  pickVersion,
+  versionIn,
+  versionOf,
+  withoutVersion,
+  withVersion,
+} from './part-versions.js';
 import type { ReadValue } from './read-value.pure.js';
 import { fits, mismatchOf, type Schema } from './schema.js';
 import { structuredSerializer } from './structured-serializer.js';
@@ -237,13 +244,13 @@ export function readAnswer(
   answer: Answer,
   schema: Schema | undefined,
 ): Stored | undefined {
-  const stored = decodeAnswer(codec, answer);
+  const stored = decodeAnswer(codec, answer, schema);
   return fits(schema, stored) ? stored : undefined;
 }
 
-export function decodeAnswer(codec: ValueCodec, answer: Answer): Stored | undefined {
+export function decodeAnswer(codec: ValueCodec, answer: Answer, schema?: Schema): Stored | undefined {
   const { value, loadMs } = answer;
-  const data = dataOf(codec, value);
+  const data = dataFor(codec, value, schema);
   if (data !== undefined) {
     const counter = loadMs === 0 ? integerIn(data) : undefined;
     try {
@@ -261,6 +268,16 @@ export function decodeAnswer(codec: ValueCodec, answer: Answer): Stored | undefi
 export function dataOf(codec: ValueCodec, value: unknown): string | Uint8Array | undefined {
   if (codec.decodes) return value as string | Uint8Array | undefined;
   return value instanceof MarkedText ? value.text : undefined;
+}
+
+/** Like `dataOf`, but if the value has several versions, it returns only that of the schema. */
+export function dataFor(
+  codec: ValueCodec,
+  value: unknown,
+  schema: Schema | undefined,
+): string | Uint8Array | undefined {
+  const data = dataOf(codec, value);
+  return data && pickVersion(data, versionOf(schema));
 }
 
 /** Returns the integer in an answer together with its encoded data, or `undefined` if the value is not an integer. */

@@ -3,7 +3,7 @@ import { type Answer, ClientError, ownData, Unreadable } from '../../engines/ind
 import { UnknownClass } from './class-ids.js';
 import { versionIn, versionOf, withoutVersion } from './part-versions.js';
 import { mismatchOf, type Schema } from './schema.js';
-import { dataOf, decodeAnswer, sentenceOf, type ValueCodec } from './stored-value.js';
+import { dataFor, decodeAnswer, sentenceOf, type ValueCodec } from './stored-value.js';
 
 /**
  * Reports a value that counts as missing. Another version is no error. Neither is an unknown class if the value is reloaded, because
@@ -39,7 +39,7 @@ export function unreadableError(
       'VALUE',
       `The stored value of '${key}' is treated as missing, because it has ${other}.`,
     );
-  const mismatch = schema && mismatchOf(schema, decodeAnswer(codec, answer)?.value);
+  const mismatch = schema && mismatchOf(schema, decodeAnswer(codec, answer, schema)?.value);
   if (mismatch !== undefined) {
     const message = `The stored value of '${key}' is treated as missing, because the schema rejects it. ${sentenceOf(mismatch)}`;
     return new ClientError('VALUE', message, { cause: mismatch });
@@ -50,7 +50,7 @@ export function unreadableError(
   if (value instanceof Unreadable) cause = value.cause;
   else {
     try {
-      const data = dataOf(codec, value) as string | Uint8Array;
+      const data = dataFor(codec, value, schema) as string | Uint8Array;
       serializer.decode(ownData(withoutVersion(data, versionIn(data))));
     } catch (error) {
       cause = error;
@@ -61,8 +61,12 @@ export function unreadableError(
 }
 
 /** Describes the version of a value, unless it is that of the reader. */
-function otherVersionOf(codec: ValueCodec, answer: Answer, schema: Schema | undefined): string | undefined {
-  const version = versionIn(dataOf(codec, answer.value) ?? '');
+export function otherVersionOf(
+  codec: ValueCodec,
+  answer: Answer,
+  schema: Schema | undefined,
+): string | undefined {
+  const version = versionIn(dataFor(codec, answer.value, schema) ?? '');
   if (version === versionOf(schema)) return undefined;
   return version === undefined ? 'no version' : `the version '${version}'`;
 }
