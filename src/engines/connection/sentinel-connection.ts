@@ -19,6 +19,8 @@ const SWITCHED = '+switch-master';
  * replicas.
  */
 const PROMOTED = '+promoted-slave';
+/** A Sentinel publishes this when it has lost contact with a server or with another Sentinel. */
+const DOWN = '+sdown';
 
 export type SentinelServer = ConnectionOptions & ServerPlace;
 
@@ -28,12 +30,17 @@ export class SentinelConnection {
   readonly #address: string;
   readonly #connection: Connection;
   readonly #onPrimary: () => void;
+  readonly #onCutOff: () => void;
   readonly #question: readonly string[];
   #primary: ServerPlace | undefined;
   #problem: ClientError | undefined;
 
-  /** `onPrimary` is called each time the Sentinel reports a primary, in the order in which its messages arrive. */
-  constructor(server: SentinelServer, group: string, onPrimary: () => void) {
+  /**
+   * @param onPrimary Called each time the Sentinel reports a primary, in the order in which its messages arrive.
+   * @param onCutOff Called when the Sentinel reaches too few of the others to be sure of noticing a failover.
+   */
+  constructor(server: SentinelServer, group: string, onPrimary: () => void, onCutOff: () => void) {
+    this.#onCutOff = onCutOff;
     this.server = server;
     this.#group = group;
     this.#address = formatAddress(server.host, server.port);
@@ -47,6 +54,7 @@ export class SentinelConnection {
       onPush: ([kind, channel, message]) => {
         if (kind !== 'message') return;
         if (channel === PROMOTED) this.#onPromoted(String(message));
+        else if (channel === DOWN) this.checkQuorum();
         else this.#onSwitched(String(message));
       },
     });
@@ -86,6 +94,13 @@ export class SentinelConnection {
     return maps.map(({ items }) => placeOf(items[items.indexOf('ip') + 1], items[items.indexOf('port') + 1]));
   }
 
+  /** Calls `onCutOff` if the Sentinel has no quorum. If it denies the question, it is still trusted. */
+  checkQuorum(): void {
+    this.#connection.call(['SENTINEL', 'CKQUORUM', this.#group]).catch((error) => {
+      if (error instanceof ReplyFailure && error.replyCode === 'NOQUORUM') this.#onCutOff();
+    });
+  }
+
   close(): void {
     this.#connection.close();
   }
@@ -98,8 +113,8 @@ export class SentinelConnection {
   #onEvent(event: ConnectionEvent): void {
     if (event.kind === 'ready') {
       this.#onReply(event.server.answer);
-      // Subscribe to each channel separately and ignore errors, because an ACL may allow only one of the two channels.
-      for (const channel of [SWITCHED, PROMOTED]) this.#connection.subscribe(channel).catch(() => {});
+      // Subscribe to each channel separately and ignore errors, because an ACL may allow only some of them.
+      for (const channel of [SWITCHED, PROMOTED, DOWN]) this.#connection.subscribe(channel).catch(() => {});
       // Ask again, because the primary may have changed before the subscriptions took effect.
       this.#askAgain().catch(() => {});
     } else if (event.kind === 'broken') {

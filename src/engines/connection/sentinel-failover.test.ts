@@ -66,7 +66,7 @@ async function answers(peer: FakePeer, reply: string): Promise<void> {
 async function letAsk(sentinel: FakeServer, reply: string): Promise<FakePeer> {
   const peer = await acceptHandshake(sentinel, SENTINEL_GREETING);
   await answers(peer, reply);
-  for (const channel of ['+switch-master', '+promoted-slave']) {
+  for (const channel of ['+switch-master', '+promoted-slave', '+sdown']) {
     assert.deepEqual(await peer.request(), ['SUBSCRIBE', channel]);
     peer.write(bulks('subscribe', channel, 1).replace('*', '>'));
   }
@@ -174,6 +174,36 @@ test('reconnects all connections when the primary changes', async () => {
     await answers(sentinel, bulks('127.0.0.1', old.port));
     for (const connection of all)
       await eventually(() => connection.state === 'waiting', 'the client has disconnected');
+  });
+});
+
+test.each([
+  ['a message', (peer: FakePeer) => says(peer, 'sentinel x 127.0.0.1 1 @ shop 127.0.0.1 2', '+sdown')],
+  ['the periodic check', undefined],
+])('leaves a Sentinel that is cut off together with the former primary, after %s', async (_, announce) => {
+  await withGroup(2, async ({ sentinels: [cutOff, other], servers: [old, primary], time, connect }) => {
+    const connection = connect();
+    const sentinel = await names(cutOff, old);
+    // The second attempt proves that the client has read all replies of the Sentinel, so no deadline passes below.
+    (await old.peer()).close();
+    await waitForRetry(connection, time);
+    await answers(sentinel, bulks('127.0.0.1', old.port));
+    await acceptHandshake(old);
+    await connection.ready();
+    if (announce !== undefined) announce(sentinel);
+    else {
+      time.advance(5_000);
+      await answers(sentinel, bulks('127.0.0.1', old.port));
+    }
+    assert.deepEqual(await sentinel.request(), ['SENTINEL', 'CKQUORUM', 'shop']);
+    sentinel.write('-NOQUORUM 1 usable Sentinels.\r\n');
+    await sentinel.closed();
+    time.advance(1);
+    const next = await names(other, primary);
+    await waitForRetry(connection, time);
+    await answers(next, bulks('127.0.0.1', primary.port));
+    await acceptHandshake(primary);
+    await connection.ready();
   });
 });
 

@@ -8,8 +8,8 @@
  * - The Sentinels are asked in order. The client asks the next Sentinel when all previous ones have failed, or after
  *   HEAD_START_MS without a reply. The client stays connected to the first Sentinel that replies, and moves it to the
  *   front of the list.
- * - If the client cannot connect to the primary for SWITCH_SENTINEL_MS, it asks the next Sentinel. The reason is that
- *   the current Sentinel may be partitioned from the other Sentinels, and may still report the former primary.
+ * - If the client cannot connect to the primary for SWITCH_SENTINEL_MS, or if its Sentinel has no quorum, it asks the next
+ *   one. The current Sentinel may be partitioned from the others, and may still report the former primary.
  * - The connected Sentinel is asked for the addresses of the other Sentinels. They are added to the list, up to
  *   MAX_SENTINELS.
  */
@@ -98,8 +98,7 @@ export class SentinelGroup implements Endpoint {
     this.#failingSinceMs ??= nowMs;
     if (nowMs - this.#failingSinceMs >= SWITCH_SENTINEL_MS) {
       this.#failingSinceMs = nowMs;
-      this.#servers = [...this.#servers.slice(1), ...this.#servers.slice(0, 1)];
-      this.#leaveSentinel();
+      this.#skipSentinel();
     }
     await this.#ask();
     return this.#primary as ServerPlace;
@@ -138,6 +137,8 @@ export class SentinelGroup implements Endpoint {
   readonly #checkAgain = (): void => {
     if (this.#sentinel?.isConnected === true) {
       this.#checkNow(ignore);
+      // A new Sentinel is not checked at once, or the client would go round in a busy loop if none had a quorum.
+      this.#sentinel.checkQuorum();
       return;
     }
     // Connecting to a Sentinel can hang and keep the process alive, so the attempt must run in a retry round (see
@@ -149,6 +150,11 @@ export class SentinelGroup implements Endpoint {
   #checkNow(end: () => void): void {
     this.#check = this.#time.later(this.#checkAgain, CHECK_MS, false);
     this.#ask().then(end, end);
+  }
+
+  #skipSentinel(): void {
+    this.#servers = [...this.#servers.slice(1), ...this.#servers.slice(0, 1)];
+    this.#leaveSentinel();
   }
 
   #leaveSentinel(): void {
@@ -199,9 +205,16 @@ export class SentinelGroup implements Endpoint {
   }
 
   async #connectAndAsk(server: SentinelServer): Promise<SentinelConnection> {
-    const sentinel: SentinelConnection = new SentinelConnection(server, this.name, () => {
+    const onPrimary = (): void => {
       if (sentinel === this.#sentinel) this.#follow(sentinel);
-    });
+    };
+    const onCutOff = (): void => {
+      if (sentinel !== this.#sentinel) return;
+      this.#skipSentinel();
+      this.#check?.cancel();
+      this.#checkAgain();
+    };
+    const sentinel = new SentinelConnection(server, this.name, onPrimary, onCutOff);
     this.#awaited.add(sentinel);
     await sentinel.ask().finally(() => this.#awaited.delete(sentinel));
     return sentinel;
