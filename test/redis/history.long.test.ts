@@ -151,6 +151,36 @@ for (const program of ['valkey-server', 'redis-server']) {
       await runHistoryModel(servers[0], [opener(t, { nodes: servers.map(({ url }) => url) })], 'ring:', 1);
     });
 
+    test('in a ring, a delete reaches a value that is being built from a key whose server has restarted', async (t) => {
+      const servers = await Promise.all([Server.start(t, program), Server.start(t, program)]);
+      const cache = await opener(t, { nodes: servers.map(({ url }) => url) })('marks:');
+      // The ports decide where the keys are. About a quarter of the pairs have only their row on the first server.
+      const ids = Array.from({ length: 40 }, (_, id) => id);
+      let version = 'old';
+      let reads = 0;
+      let finish = (): void => {};
+      const mayFinish = new Promise<void>((resolve) => {
+        finish = resolve;
+      });
+      const page = (id: number): Promise<string> =>
+        cache.getOrLoad(`page:${id}`, async () => {
+          const row = await cache.getOrLoad(`row:${id}`, () => version);
+          reads++;
+          await mayFinish;
+          return row;
+        });
+      const building = Promise.all(ids.map(page));
+      await eventually(() => reads === ids.length, 'all loaders have read their rows', POLL);
+      await servers[0].changeHistory();
+      await connected(cache);
+      version = 'new';
+      await cache.deleteMany(ids.map((id) => `row:${id}`));
+      finish();
+      await building;
+      await cache.settled();
+      assert.deepEqual(new Set(await Promise.all(ids.map(page))), new Set(['new']));
+    });
+
     test('the model passes with SENTINEL FAILOVER to a replica that lacks the last writes', async (t) => {
       const servers = await SentinelServers.start(program, 600_000);
       t.onTestFinished(() => servers.stop());

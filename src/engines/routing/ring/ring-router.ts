@@ -83,17 +83,16 @@ export class RingRouter extends DelegatingEngine {
   }
 
   /**
-   * On Redis, a value checks its tags on its own server, so it would not notice if the server of the key had evicted the mark. Every
-   * server that responds is therefore asked.
+   * On Redis, a value checks its tags on its own server, so it would not notice if the server of the key lost the mark in a restart
+   * or an eviction. Every server that responds therefore gets the mark, and is asked for it.
    */
+  override async mark(key: string, ms: number, deadlineMs: number): Promise<void> {
+    await this.#onResponding(key, deadlineMs, (engine) => engine.mark(key, ms, deadlineMs));
+  }
+
   override async isMarked(key: string, deadlineMs: number): Promise<boolean> {
-    const ask = (node: ServerNode, at: number): Promise<boolean> =>
-      at === this.nodeOf(key)
-        ? node.isMarked(key, deadlineMs)
-        : node
-            .send('as a step', deadlineMs, () => node.source.engine.isMarked(key, deadlineMs))
-            .catch(() => false);
-    return (await Promise.all(this.#nodes.map(ask))).includes(true);
+    const marks = await this.#onResponding(key, deadlineMs, (engine) => engine.isMarked(key, deadlineMs));
+    return marks.includes(true);
   }
 
   close(): void {
@@ -102,5 +101,17 @@ export class RingRouter extends DelegatingEngine {
 
   protected delegate<T>(key: string, deadlineMs: number, call: EngineCall<T>): Promise<T> {
     return call(this.#nodes[this.nodeOf(key)], deadlineMs);
+  }
+
+  /** Makes a call on all servers. It rejects only if the server of the key fails. */
+  #onResponding<T>(key: string, deadlineMs: number, call: EngineCall<T>): Promise<(T | undefined)[]> {
+    const own = this.#nodes[this.nodeOf(key)];
+    const send = (node: ServerNode): Promise<T | undefined> =>
+      node === own
+        ? call(node, deadlineMs)
+        : node
+            .send('as a step', deadlineMs, () => call(node.source.engine, deadlineMs))
+            .catch(() => undefined);
+    return Promise.all(this.#nodes.map(send));
   }
 }
