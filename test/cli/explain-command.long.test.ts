@@ -34,6 +34,7 @@ test(
       await cache.set('user:7', 'secret\u001b', { tags: ['team:1 ', 'a\nb'] });
       await cache.set('stale', 1, { staleIfError: '1h' });
       await cache.expire('stale');
+      await cache.getOrLoad('page', () => cache.getOrLoad('theme', () => 1));
       await ask(port, 'SET', 'shop:plain', 'text');
     }
     const run = async (...args: string[]): Promise<string> => {
@@ -62,6 +63,7 @@ test(
       await run('--prefix', 'shop:', 'stale'),
       /stale for .*\nAge +unknown\n.*\nTags +unknown, because servers/g,
     );
+    assertOnBoth(await run('--prefix', 'shop:', 'page'), /Tags +none\nBuilt from +'theme'\n/g);
     const [{ server, ...plain }] = JSON.parse(await run('--prefix', 'shop:', 'plain', '--json')).entries;
     assert.deepEqual(plain, { name: 'shop:plain', state: 'fresh', bytes: 4, tags: [] });
 

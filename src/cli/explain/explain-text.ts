@@ -37,6 +37,8 @@ export interface Entry {
   readonly isNotFound?: true;
   readonly value?: string;
   readonly tags: readonly string[] | 'unknown';
+  /** See `Explanation.builtFrom`. */
+  readonly builtFrom?: readonly string[] | 'many';
   readonly follower?: string;
   readonly maxAgeMs?: number;
   /** True if the value was read with `maxAge`, or is built from one that was. */
@@ -80,6 +82,7 @@ function linesOf(entry: Entry): string[] {
     Age: [ageMs === undefined ? 'unknown' : `at most ${timeText(Math.ceil(ageMs / 100) * 100)}`],
     Size: [bytes === undefined ? 'none, because the loader has returned notFound()' : readableBytes(bytes)],
     Tags: tagLines(entry),
+    'Built from': keyLines(entry),
     'Depends on': dependencyLines(entry),
     Value: value === undefined ? [] : [value],
   });
@@ -97,6 +100,12 @@ function tagLines({ tags, state }: Entry): readonly string[] {
   return [
     `unknown, because ${state === 'stale' ? 'servers list only those of fresh values' : 'this node is too old to list them'}`,
   ];
+}
+
+function keyLines({ builtFrom = [] }: Entry): readonly string[] {
+  if (builtFrom === 'many')
+    return ['too many keys to list, so it depends on all that begin with the same words'];
+  return builtFrom.map((key) => `'${key}'`);
 }
 
 function dependencyLines({ dependsOn = [], isBrief, isAged, maxAgeMs }: Entry): string[] {

@@ -103,7 +103,7 @@ async function reportOnMissingKey(
 }
 
 function entryOf(
-  { name, engine, place, ageMs }: Explanation,
+  { name, engine, place, ageMs, builtFrom }: Explanation,
   { state, ms, value }: Peeked,
   showsValue: boolean,
 ): Omit<Entry, 'tags'> {
@@ -115,6 +115,7 @@ function entryOf(
     state,
     ...(Number.isFinite(ms) && { [state === 'fresh' ? 'freshForMs' : 'staleForMs']: Math.round(ms) }),
     ...(ageMs !== undefined && { ageMs }),
+    ...(builtFrom !== undefined && { builtFrom }),
     ...(bytes === undefined ? { isNotFound: true } : { bytes: bytes.length }),
     ...(showsValue && bytes !== undefined && { value: unicode(bytes) }),
   };

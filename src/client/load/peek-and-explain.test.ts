@@ -15,6 +15,15 @@ test('explain lists the own and the inherited tags, marks those of the library, 
   assert.equal((await cache.explain('missing')).tags, undefined);
 });
 
+test('explain lists the keys from which a value was built, at any depth', async () => {
+  const cache = new CacheWorld().cache({ prefix: 'shop:' });
+  await cache.getOrLoad('page', () => cache.getOrLoad('list', () => cache.getOrLoad('a}', () => 1)));
+  await cache.getOrLoad('all', () => cache.getMany(Array.from({ length: 600 }, (_, id) => `user:${id}`)));
+  assert.deepEqual((await cache.explain('page')).builtFrom, ['a}', 'list']);
+  assert.equal((await cache.explain('all')).builtFrom, 'many');
+  assert.equal((await cache.explain('a}')).builtFrom, undefined);
+});
+
 test('explain shows the age of a fresh value, and says what it cannot know', async () => {
   const world = new CacheWorld();
   const cache = world.cache();

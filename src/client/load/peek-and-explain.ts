@@ -3,8 +3,11 @@
 import {
   type Answer,
   isKeyTag,
+  isTagOfOneKey,
   type KeyPlace,
+  type KeyTags,
   RESERVED,
+  SITES,
   tagIn,
   tagText,
   tagTextIn,
@@ -86,6 +89,11 @@ export interface Explanation {
    */
   readonly tags?: readonly string[] | 'unknown' | undefined;
   /**
+   * The sorted keys from which a fresh value was built, at any depth, in the same form as `key`. It is `'many'` if the value depends
+   * on groups of keys, because the single ones did not fit. It is missing if the loader has read no other key.
+   */
+  readonly builtFrom?: readonly string[] | 'many';
+  /**
    * The value was stored at most this many milliseconds ago. Entries have no timestamp, so this is derived from `leadMs`, and can be
    * too high by 40 ms plus 40 times the duration of the load. After a load of 5 ms, that is a quarter of a second, and after a load
    * of a second, it is 40 s. It is also too high if another program has shortened the lifetime of the key.
@@ -132,12 +140,13 @@ export class Inspector {
     const { codec, dispatcher, invalidator, near, reporter } = this.#options;
     const key = reporter.keyOf(name);
     const isInvalidationPending = invalidator.isPending(name);
-    const describe = (answer: Answer): Pick<Explanation, 'atNode' | 'tags' | 'ageMs'> => {
+    const describe = (answer: Answer): Pick<Explanation, 'atNode' | 'tags' | 'builtFrom' | 'ageMs'> => {
       if (!answer.isThere) return { atNode: 'nothing' };
       const isFresh = answer.status === 'hit';
       return {
         atNode: peekedOf(codec, answer, schema) ?? unreadableError(codec, key, answer, schema),
         tags: isFresh && answer.tags !== undefined ? shownTags(codec.prefix, answer.tags) : 'unknown',
+        ...(isFresh && builtFrom(dispatcher.marks.tags, answer.tags ?? [])),
         ageMs: isFresh ? highestAgeMs(answer.ms, answer.loadMs) : undefined,
       };
     };
@@ -167,6 +176,13 @@ function shownTags(prefix: string, names: readonly string[]): string[] {
     return tagText(tag) === tag ? tag : `(internal) ${tagText(tag)}`;
   });
   return shown.sort();
+}
+
+function builtFrom(keyTags: KeyTags, names: readonly string[]): Pick<Explanation, 'builtFrom'> {
+  const tags = names.flatMap((name) => tagIn(keyTags.prefix, name) ?? []);
+  if (tags.includes(SITES[0])) return { builtFrom: 'many' };
+  const keys = tags.filter(isTagOfOneKey).map((tag) => keyTags.keyIn(tag).slice(keyTags.prefix.length));
+  return keys.length === 0 ? {} : { builtFrom: keys.sort() };
 }
 
 /** Returns undefined if the serializer or the schema rejects the entry. */
