@@ -98,6 +98,9 @@ for (const [name, start] of Object.entries(engines))
     const [site] = await Site.start(t, start);
     await site.warm();
     assert.deepEqual(await site.stalePages(), []);
+    await site.warm();
+    await site.writer.getOrLoad('user:0', () => ++site.version, { forceFresh: true });
+    assert.equal(await site.page(0), site.version, 'after forceFresh');
     const all = () =>
       site.page(
         'all',

@@ -524,6 +524,7 @@ export class RedisDriver implements Engine {
   };
 
   force(key: string, deadlineMs: number): Promise<string | undefined> {
+    this.#options.marks?.report(key, 'unknown');
     return this.#takeLease(forceScript, key, [], deadlineMs);
   }
 
