@@ -97,6 +97,21 @@ test('a signal ends the wait of a followed read for a barrier', async () => {
   assert.equal(await world.finish(page), 'AbortError');
 });
 
+test('a delete reaches the values that were built from its key, whether they are followed or plain', async () => {
+  for (const outer of ['followed', 'cache'] as const) {
+    const world = new PostgresWorld();
+    const [app, other] = await world.start(2);
+    let rate = 1;
+    const price = () => app.followed.getOrLoad('price', () => rate, { dependsOn: { teams: true } });
+    const page = () => world.finish((app[outer] as typeof app.cache).getOrLoad('page', price));
+    await page();
+    rate = 2;
+    assert.equal(await page(), 1, outer);
+    await world.finish(other.followed.delete('price'));
+    assert.equal(await page(), 2, outer);
+  }
+});
+
 test('a delete that nobody awaits causes no unhandled rejection during an outage', async () => {
   const world = new PostgresWorld();
   const [app] = await world.start(1);

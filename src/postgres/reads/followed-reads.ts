@@ -151,12 +151,13 @@ export class FollowedReads {
   /** The values of processes that do not trust the cache are deleted too, and so are those with `maxAge`. */
   delete(key: Key): Promise<boolean> {
     const { keys, name } = this.#follower.around;
-    const deleted = Promise.all([
-      this.#values.cache.delete(key as string),
-      this.#values.cache.deleteByTag(keys.tagOf(UNFOLLOWED)),
-      this.#values.cache.deleteByTag(agedTag(name)),
-    ]);
-    return this.#values.mayGoUnawaited(deleted.then(([wasThere]) => wasThere));
+    const { cache } = this.#values;
+    const deleteOthers = (): Promise<unknown> =>
+      Promise.all([cache.deleteByTag(keys.tagOf(UNFOLLOWED)), cache.deleteByTag(agedTag(name))]);
+    const release = this.#values.holdOpen(() => {});
+    // The key goes first, or a value could be rebuilt from it after its tag has been deleted.
+    const deleted = cache.delete(key as string).finally(deleteOthers);
+    return this.#values.mayGoUnawaited(deleted.finally(release));
   }
 
   part(prefix: string, options?: PartOptions): FollowedReads {
