@@ -82,6 +82,20 @@ testRule(
   },
 );
 
+test('writeThrough stores no value that is built from other keys, because their deletes would miss it', async () => {
+  const { peek: _, ...usual } = reads;
+  for (const [name, inner] of Object.entries({ ...usual, nothing: async (_: Cache) => 1 }))
+    for (const near of [false, { maxBytes: '1mb' }] as const) {
+      const world = new CacheWorld();
+      const cache = world.cache({ near });
+      await read(world, cache.set('user:1', 1));
+      await read(world, cache.get('user:1'));
+      const page = () => cache.writeThrough('page', async () => [await inner(cache)]);
+      await read(world, cache.writeThrough('frame', page));
+      assert.deepEqual(await cached(world, cache), Array(2).fill(name === 'nothing'), name);
+    }
+});
+
 test('a delete of a key that no loader has read is one command', async () => {
   const world = new CacheWorld();
   const cache = world.cache();

@@ -35,6 +35,7 @@ import {
 import { checkKeys, checkLoader } from '../options/check-arguments.js';
 import { currentTransaction, type Transaction, transactionFor } from '../transactions/open-transaction.js';
 import type { Schema } from '../values/schema.js';
+import { currentWrite } from '../write/watched-write.js';
 import { getOrLoadMany } from './get-or-load-many.js';
 import { Ladder, type ReadKind } from './ladder.js';
 import { LoadBatch, type LoaderOfMany } from './load-batch.js';
@@ -247,7 +248,7 @@ export class Reader {
       const key = keyAsString(given);
       const name = uncheckedNameOf(this.#prefix, key);
       const report = withOnOutcome(observer, options);
-      if (transactionFor(this.#defaults) !== undefined)
+      if (this.#enterContext() !== undefined)
         return this.#loadInTransaction(nameOf(this.#prefix, key), loader, options, report);
       const hit = this.#ladder.lookUp(name, 'getOrLoad', options);
       if (hit === undefined || this.#near?.isRefreshDue)
@@ -257,6 +258,14 @@ export class Reader {
     } catch (error) {
       return Promise.reject(error);
     }
+  }
+
+  /** Reports a read to the `writeThrough` around it, and returns the transaction around it. */
+  #enterContext(): Transaction | undefined {
+    if (openContexts.count === 0) return undefined;
+    const { staysInRegion: isRecord, isQuery } = this.#defaults;
+    if (!isRecord && !isQuery) currentWrite()?.noteRead();
+    return transactionFor(this.#defaults);
   }
 
   #load(name: string, request: LoadRequest, deadlineMs?: number): Promise<unknown> {
@@ -287,7 +296,7 @@ export class Reader {
       const keys = checkKeys(given);
       const batch = new LoadBatch(checkLoader(loader), given);
       const request = this.#request(batch, options, withOnOutcome(observer, options));
-      if (transactionFor(this.#defaults) !== undefined)
+      if (this.#enterContext() !== undefined)
         return watchIfNested(request, noKeys, () =>
           this.#core.transactionReads.loadMany(this.#prefix, keys, request),
         );
@@ -344,7 +353,7 @@ export class Reader {
       const key = keyAsString(given);
       const name = uncheckedNameOf(this.#prefix, key);
       const report = withOnlyOnOutcome(observer, options);
-      const transaction = transactionFor(this.#defaults);
+      const transaction = this.#enterContext();
       if (transaction !== undefined) return this.#getInTransaction(transaction, name, key, report);
       const hit = this.#ladder.lookUp(name, 'get', undefined);
       if (hit === undefined || this.#near?.isRefreshDue)
@@ -391,7 +400,7 @@ export class Reader {
       const outer = this.#ladder.outerLoadOf(name);
       const request = ticketRequest(options, this.#defaults, this.#core.groups, outer);
       const report = withOnOutcome(observer, options);
-      if (transactionFor(this.#defaults) !== undefined) {
+      if (this.#enterContext() !== undefined) {
         checkKey(key);
         report?.('bypass', key);
         return Promise.resolve(this.#core.transactionReads.voidTicket());
@@ -404,9 +413,9 @@ export class Reader {
   }
 }
 
-/** Returns true if the caller runs inside a loader or a transaction. */
+/** Returns true if the caller runs inside a loader, a transaction or the function of `writeThrough`. */
 function hasContext(): boolean {
-  return currentPermit() !== undefined || currentTransaction() !== undefined;
+  return currentPermit() !== undefined || currentTransaction() !== undefined || currentWrite() !== undefined;
 }
 
 /** Adds the `onOutcome` option of a call to the listeners of its part and its trace. */

@@ -42,6 +42,7 @@ import { outerLoadOf } from '../load/nested-reads.js';
 import type { Reporter } from '../observe/reporter.js';
 import { addTags, type ResolvedLoadOptions } from '../options/call-options.js';
 import { checkSchema, encodeLoaded, type ValueCodec } from '../values/stored-value.js';
+import { WatchedWrite } from './watched-write.js';
 
 export interface WriterOptions {
   readonly dispatcher: Dispatcher;
@@ -150,9 +151,10 @@ export class Writer {
   ): Promise<T> {
     const lease = await this.#beginWrite(name);
     const context = new Context<never>(key, undefined, options, this.#codec.tagRoom);
+    const watched = new WatchedWrite();
     let value: T;
     try {
-      value = await this.#writeDatabase(name, write, context, options);
+      value = await this.#writeDatabase(name, () => watched.run(() => write(context)), context, options);
     } catch (error) {
       void lease?.release();
       // The database may have been changed despite the error, so the results of earlier loads must not be stored.
@@ -164,7 +166,7 @@ export class Writer {
     const written = context.resultOf(value, 0);
     if (written.problem !== undefined)
       this.#reporter.cacheError('fill', this.#reporter.keyOf(name), written.problem);
-    if (isToBeStored(written) && lease !== undefined && !isInAbandonedLoader()) {
+    if (isToBeStored(written) && lease !== undefined && !watched.hasReads && !isInAbandonedLoader()) {
       const isFilled = await this.#fillWritten(name, lease, written, options);
       // Loads that began during the write may have found the old row.
       this.#local.forget(name);
@@ -340,7 +342,7 @@ export class Writer {
   /** After `hardTimeout`, the signal aborts, but the call keeps waiting, because the write may still be committed. */
   async #writeDatabase<T>(
     name: string,
-    write: WriteDatabase<T>,
+    write: () => Promise<T>,
     context: Context<never>,
     { hardTimeoutMs, tags }: ResolvedLoadOptions,
   ): Promise<T> {
@@ -350,7 +352,7 @@ export class Writer {
     };
     const timer = this.#time.later(onTimeout, hardTimeoutMs, false);
     try {
-      return await write(context);
+      return await write();
     } finally {
       timer.cancel();
       outerLoadOf()?.recordWrite(this.#codec.prefix, name, addTags('ctx.tags', tags, context.tags, []));
