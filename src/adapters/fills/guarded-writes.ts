@@ -6,13 +6,13 @@
  *    '──> the ticket of the miss ──accepted─────────────────────> stored
  *           '──> a new delete mark (delete-marks.ts) ───────────> refused
  *                 '──> no value, and the latest ticket is void ─> refused: deleted by a tag, or not through an adapter
- *                       '──> write, and delete again if a mark has appeared meanwhile
+ *                       '──> replace the value under a new ticket, unless a mark has appeared meanwhile
  *
  * outstanding-misses.ts decides which miss a `set` may belong to. See docs/internals/decisions/0083-guarded-writes.md.
  */
 import { performance } from 'node:perf_hooks';
 import { durationMs } from '../../base/index.js';
-import { AdapterApi } from '../../client/adapter-api.js';
+import { AdapterApi, type AdapterTicket } from '../../client/adapter-api.js';
 import type { Cache, Ticket } from '../../client/index.js';
 import { inChunks } from '../in-chunks.js';
 import { type Entry, lifetime, milliseconds, setEntries } from '../lifetimes.js';
@@ -25,6 +25,9 @@ import { MAX_LOAD_MS, OutstandingMisses } from './outstanding-misses.js';
  * leases would void some, which looks like a delete. Further misses rely on the marks alone.
  */
 const MAX_TICKETS = 500;
+
+/** How often a `set` asks for the ticket to replace a value while other processes hold it. It then writes without one. */
+const MAX_ATTEMPTS = 16;
 
 interface Miss {
   readonly ticket: Pick<Ticket, 'set'> | undefined;
@@ -213,11 +216,34 @@ export class GuardedWrites {
     if (!isMarked) {
       const ticket = hasValue ? undefined : this.latestTicket(key);
       if (ticket !== undefined) return ticket.set(value, lifetime(ttl));
-      await part.set(key, value, lifetime(ttl));
-      if (!(await this.isMarked(key, miss).catch(inDoubt))) return true;
+      const isWritten = await this.#replace({ key, value, ttl }, miss, isLatest);
+      if (isWritten && !(await this.isMarked(key, miss).catch(inDoubt))) return true;
     } else if (!hasValue) return false;
     if (isLatest()) await part.delete(key);
     return false;
+  }
+
+  /**
+   * Writes a value, or returns false if a mark has appeared. Without the ticket, readers would get the value until the caller has seen the mark:
+   *
+   *   set      no mark ─────────────── write ────────────── a mark, so delete
+   *   delete            mark, delete          stale reads
+   */
+  async #replace({ key, value, ttl }: Entry, miss: Miss, isLatest: () => boolean): Promise<boolean> {
+    let ticket: AdapterTicket | undefined;
+    for (let attempt = 0; attempt < MAX_ATTEMPTS && ticket === undefined; attempt++)
+      ticket = await this.#api.takeTicketToReplace(key);
+    const isMarked = (): Promise<boolean> => this.isMarked(key, miss).catch(() => true);
+    try {
+      if (await isMarked()) return false;
+      if (!isLatest() || (await ticket?.set(value, lifetime(ttl)).catch(() => false))) return true;
+    } finally {
+      ticket?.release();
+    }
+    // A ticket is also refused after another write, or if the value cannot be stored.
+    if (await isMarked()) return false;
+    if (isLatest()) await this.#part.set(key, value, lifetime(ttl));
+    return true;
   }
 
   #noteStored(key: string, ttl: number | undefined): void {

@@ -172,13 +172,28 @@ export class Tickets {
     return { value: undefined, ticket: new LeaseTicket(this.#cache, name, request, undefined, undefined) };
   }
 
-  /** Asks once for the ticket of a key that a read has just missed. It waits for nobody, counts nothing, and never rejects. */
-  async take(name: string, request: TicketRequest): Promise<Ticket | undefined> {
+  /** Asks once for the ticket of a key. It waits for nobody, counts nothing, and never rejects. */
+  async take(
+    name: string,
+    request: TicketRequest,
+    mode: ReadMode = request.lease,
+  ): Promise<Ticket | undefined> {
     const { dispatcher } = this.#cache;
     if (dispatcher.isBypassed(name) || transactionFor(request.options) !== undefined) return undefined;
-    const answer = await dispatcher.ask(name, request.lease, undefined, false).catch(() => undefined);
+    const answer = await dispatcher.ask(name, mode, undefined, false).catch(() => undefined);
     if (answer?.token === undefined) return undefined;
     return new LeaseTicket(this.#cache, name, request, { answer, hasWaited: false }, undefined);
+  }
+
+  /** See `AdapterApi.takeTicketToReplace`. */
+  async takeToReplace(name: string, request: TicketRequest): Promise<Omit<Ticket, 'stale'> | undefined> {
+    const { marks, deadlineMs } = this.#cache.dispatcher;
+    const ticket = await this.take(name, request, 'early');
+    if (ticket === undefined) return undefined;
+    return {
+      set: (value, options) => marks.write(name, 'delete', deadlineMs, () => ticket.set(value, options)),
+      release: () => ticket.release(),
+    };
   }
 
   #reloadUnreadable(name: string, answer: Answer, { lease, options }: TicketRequest): Promise<Answer> {
