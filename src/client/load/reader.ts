@@ -35,7 +35,6 @@ import {
 import { checkKeys, checkLoader } from '../options/check-arguments.js';
 import { currentTransaction, type Transaction, transactionFor } from '../transactions/open-transaction.js';
 import type { Schema } from '../values/schema.js';
-import { currentWrite } from '../write/watched-write.js';
 import { getOrLoadMany } from './get-or-load-many.js';
 import { Ladder, type ReadKind } from './ladder.js';
 import { LoadBatch, type LoaderOfMany } from './load-batch.js';
@@ -45,6 +44,7 @@ import { LoadOwner } from './load-owner.js';
 import type { Loader, LoadRequest } from './load-request.js';
 import { type ReadKeys, readerOf } from './nested-reads.js';
 import { type TicketOptions, type TicketRequest, ticketRequest, type ValueOrTicket } from './tickets.js';
+import { currentWrite } from './watched-write.js';
 
 /** The listener for the outcomes of a call, or undefined if nobody is interested in them. */
 type Report = OutcomeListener | undefined;

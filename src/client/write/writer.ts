@@ -39,10 +39,10 @@ import { isInAbandonedLoader } from '../load/load-owner.js';
 import type { LoadContext } from '../load/load-request.js';
 import type { LocalState } from '../load/local-state.js';
 import { outerLoadOf } from '../load/nested-reads.js';
+import { WatchedWrite } from '../load/watched-write.js';
 import type { Reporter } from '../observe/reporter.js';
 import { addTags, type ResolvedLoadOptions } from '../options/call-options.js';
 import { checkSchema, encodeLoaded, type ValueCodec } from '../values/stored-value.js';
-import { WatchedWrite } from './watched-write.js';
 
 export interface WriterOptions {
   readonly dispatcher: Dispatcher;
