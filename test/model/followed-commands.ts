@@ -138,6 +138,8 @@ const deleteKey = command('followed delete', { key: followedKey }, async (world,
   // A followed delete also deletes a tag.
   if (!(world.isDenied(cache, 'deleteByTag') && isDenial(error))) assertExcused(call, 'delete', error);
   model.invalidations.push({ call, isDelete: error === undefined, covers: (load) => load.read.key === key });
+  // It also reaches every value that is built from followed values, whichever keys those have.
+  model.invalidations.push({ call, isDelete: false, covers: (load) => load.isNesting === true });
 });
 
 const invalidateByTag = command(
