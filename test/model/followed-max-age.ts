@@ -70,6 +70,7 @@ export function maxAgeCommands(modelOf: (world: World) => FollowedModel): fc.Arb
       modelOf(world).follow()[cache].delete('count'),
     );
     if (!(world.isDenied(cache, 'deleteByTag') && isDenial(error))) assertExcused(call, 'delete', error);
+    modelOf(world).invalidations.push({ call, isDelete: false, covers: (load) => load.isNesting === true });
     const cutoffs = cutoffsOf(world);
     if (error === undefined && !call.isTroubled) cutoffs.deleted = Math.max(cutoffs.deleted, call.start);
   });

@@ -36,6 +36,7 @@ export function meaningsOf(
 ): TagMeanings {
   const start = INTERNAL + tagPrefix;
   const aged = `${INTERNAL}nuthatch-aged:${name}`;
+  const built = `${INTERNAL}nuthatch-built:${name}`;
   const byTable = new Map<number, Map<string, string[]> | true>();
   const departures = new Set<number>();
   const others: string[] = [];
@@ -43,7 +44,7 @@ export function meaningsOf(
     const own = tag.startsWith(start) ? tag.slice(start.length) : '';
     const [, digits, sign, column, value] = TABLE_TAG.exec(own) ?? [];
     if (digits === undefined) {
-      if (tag !== aged && ![ALL, DEFINITIONS, UNFOLLOWED].includes(own)) others.push(tag);
+      if (tag !== aged && tag !== built && ![ALL, DEFINITIONS, UNFOLLOWED].includes(own)) others.push(tag);
       continue;
     }
     const oid = Number(digits);

@@ -33,7 +33,7 @@ import type { Tracker } from '../pools/tracker.js';
 import { CachedQueries } from '../queries/cached-queries.js';
 import { explain, type FollowedExplanation } from './explain.js';
 import type { FollowedStats } from './followed-cache.js';
-import { FollowedLoads, type LoadKind } from './followed-loads.js';
+import { builtTag, FollowedLoads, type LoadKind } from './followed-loads.js';
 import { agedTag, checkMaxAge } from './max-age.js';
 import { readOrFallBack, type UntrustedRead } from './stale-fallback.js';
 import { readAndVerify } from './verified-read.js';
@@ -153,7 +153,9 @@ export class FollowedReads {
     const { keys, name } = this.#follower.around;
     const { cache } = this.#values;
     const deleteOthers = (): Promise<unknown> =>
-      Promise.all([cache.deleteByTag(keys.tagOf(UNFOLLOWED)), cache.deleteByTag(agedTag(name))]);
+      Promise.all(
+        [keys.tagOf(UNFOLLOWED), agedTag(name), builtTag(name)].map((tag) => cache.deleteByTag(tag)),
+      );
     const release = this.#values.holdOpen(() => {});
     // The key goes first, or a value could be rebuilt from it after its tag has been deleted.
     const deleted = cache.delete(key as string).finally(deleteOthers);

@@ -18,10 +18,7 @@ export function checkMaxAge(maxAge: Duration): number {
   return Math.floor(maxAgeMs);
 }
 
-/**
- * Returns the tag through which `followed.delete` reaches the values of all ages, and those that are built from followed values. It is
- * not among those of tags.pure.ts.
- */
+/** Returns the tag through which `followed.delete` reaches the values of all ages. It is not among those of tags.pure.ts. */
 export function agedTag(followerName: string): string {
   return shortLivedTag(`nuthatch-aged:${followerName}`);
 }
