@@ -33,7 +33,7 @@ import type { Tracker } from '../pools/tracker.js';
 import { CachedQueries } from '../queries/cached-queries.js';
 import { explain, type FollowedExplanation } from './explain.js';
 import type { FollowedStats } from './followed-cache.js';
-import { FollowedLoads, type LoadKind } from './followed-loads.js';
+import { builtTag, FollowedLoads, type LoadKind } from './followed-loads.js';
 import { agedTag, checkMaxAge } from './max-age.js';
 import { readOrFallBack, type UntrustedRead } from './stale-fallback.js';
 import { readAndVerify } from './verified-read.js';
@@ -151,12 +151,15 @@ export class FollowedReads {
   /** The values of processes that do not trust the cache are deleted too, and so are those with `maxAge`. */
   delete(key: Key): Promise<boolean> {
     const { keys, name } = this.#follower.around;
-    const deleted = Promise.all([
-      this.#values.cache.delete(key as string),
-      this.#values.cache.deleteByTag(keys.tagOf(UNFOLLOWED)),
-      this.#values.cache.deleteByTag(agedTag(name)),
-    ]);
-    return this.#values.mayGoUnawaited(deleted.then(([wasThere]) => wasThere));
+    const { cache } = this.#values;
+    const deleteOthers = (): Promise<unknown> =>
+      Promise.all(
+        [keys.tagOf(UNFOLLOWED), agedTag(name), builtTag(name)].map((tag) => cache.deleteByTag(tag)),
+      );
+    const release = this.#values.holdOpen(() => {});
+    // The key goes first, or a value could be rebuilt from it after its tag has been deleted.
+    const deleted = cache.delete(key as string).finally(deleteOthers);
+    return this.#values.mayGoUnawaited(deleted.finally(release));
   }
 
   part(prefix: string, options?: PartOptions): FollowedReads {
