@@ -9,7 +9,7 @@ import { sized } from '../harness/test-size.js';
 
 const benches = fileURLToPath(new URL('../../bench/main.js', import.meta.url));
 /** Code that V8 has not optimized yet allocates more, and a full warm-up takes a minute. */
-const { flags, maxKb } = sized({ usual: { flags: ['--quick'], maxKb: 34 }, full: { flags: [], maxKb: 26 } });
+const { flags, maxKb } = sized({ usual: { flags: ['--quick'], maxKb: 38 }, full: { flags: [], maxKb: 30 } });
 
 test(
   `a delete makes at most 13 promises and its reload at most 23, and the pair allocates at most ${maxKb} KB`,

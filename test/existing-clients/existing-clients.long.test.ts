@@ -97,8 +97,9 @@ describe('caches over a client that is there already', skipFor(skip), () => {
         await cache.set('grüße', 1);
         await part.set('b', 2);
         // A delete by prefix leaves the key of this tag behind for a minute.
-        const anyKey = "\0tag:nuthatch-keys";
-        const keys = async (): Promise<string[]> => (await plain.keys('*')).filter((key) => !key.endsWith(anyKey)).sort();
+        const anyKey = '\0tag:nuthatch-keys';
+        const keys = async (): Promise<string[]> =>
+          (await plain.keys('*')).filter((key) => !key.endsWith(anyKey)).sort();
         const others = ['app1:x', 'of another', 'part:x'];
         assert.deepEqual(await keys(), [...others, `${prefix}a`, `${prefix}grüße`, `${prefix}part:b`].sort());
         assert.equal(await cache.get('a'), 'loaded');

@@ -12,6 +12,7 @@
  * because in Node.js 22 and earlier it slows down every promise in the process.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { LinkedList, type ListEntry } from '../../base/index.js';
 import { processWide, type Timer, type TimeSource } from '../../engines/index.js';
 
 export type PermitState = 'active' | 'paused';
@@ -45,7 +46,7 @@ const permits = processWide('permits', () => new AsyncLocalStorage<LoadPermit>()
 /** The number of loaders that are running in this process. */
 export const runningLoaders = processWide('runningLoaders', () => ({ count: 0 }));
 /** The permits of those loaders. */
-export const runningPermits = processWide('runningPermits', () => new Set<LoadPermit>());
+export const runningPermits = processWide('runningPermits', () => new LinkedList<LoadPermit>());
 
 /** The number of running loaders and open transactions. While it is 0, a read need not look at its async context. */
 export const openContexts = processWide('openContexts', () => ({ count: 0 }));
@@ -69,6 +70,7 @@ export class LoadPermit {
   #nested: unknown;
   #reads: Set<NestedRead> | undefined;
   readonly #group: PermitGroup;
+  readonly #listed: ListEntry<LoadPermit>;
   readonly #time: TimeSource;
   #state: PermitState = 'active';
   #hasEnded = false;
@@ -87,7 +89,7 @@ export class LoadPermit {
     this.#time = time;
     this.#holders = holders;
     runningLoaders.count++;
-    runningPermits.add(this);
+    this.#listed = runningPermits.add(this);
     openContexts.count++;
   }
 
@@ -147,7 +149,7 @@ export class LoadPermit {
     this.onEnd?.();
     // If the permit is waiting to resume, `#resume` calls `leave` later.
     if (this.#resuming === undefined) this.#group.leave(this.#state);
-    runningPermits.delete(this);
+    runningPermits.remove(this.#listed);
     openContexts.count--;
     if (--runningLoaders.count === 0) permits.disable();
   }

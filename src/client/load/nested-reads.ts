@@ -297,8 +297,8 @@ export class NestedReads {
 
   /** False if neither this load nor one that waits for it has a load lease. */
   get #mayBeStored(): boolean {
-    if (this.#keys.some(({ answer }) => answer?.token !== undefined)) return true;
-    return this.#outer !== undefined && this.#outer.#mayBeStored;
+    const hasLease = this.#keys.some(({ answer }) => answer?.token !== undefined);
+    return hasLease || this.#outer === undefined ? hasLease : this.#outer.#mayBeStored;
   }
 
   get #ownDependencies(): KeyDependencies {
@@ -395,9 +395,11 @@ export class NestedReads {
 }
 
 function runningReaders(): NestedReads[] {
-  return [...runningPermits].flatMap((permit) =>
-    permit.loaderState === 'running' && permit.loads?.[0].mayRead ? (permit.nested as NestedReads) : [],
-  );
+  return runningPermits
+    .values()
+    .flatMap((permit) =>
+      permit.loaderState === 'running' && permit.loads?.[0].mayRead ? (permit.nested as NestedReads) : [],
+    );
 }
 
 function lineageOf(prefix: string, tags: readonly string[]): Lineage {

@@ -269,6 +269,12 @@ export class Reader {
   }
 
   #load(name: string, request: LoadRequest, deadlineMs?: number): Promise<unknown> {
+    if (request.within === undefined) return this.#core.getOrLoad.read(name, request, deadlineMs);
+    return this.#loadInLoader(name, request, deadlineMs);
+  }
+
+  /** Split out of `#load` so that other reads allocate no closures. */
+  #loadInLoader(name: string, request: LoadRequest, deadlineMs?: number): Promise<unknown> {
     return watchIfNested(
       request,
       () => ({ marks: this.#ladder.marks, names: [name] }),

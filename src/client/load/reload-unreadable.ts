@@ -71,44 +71,57 @@ export class UnreadableValues {
 
   /** Reports an unreadable value, and resolves to a new answer from the server. Use it instead of `unreadable`. */
   async reload(name: string, unreadable: Answer, options: ReloadOptions): Promise<Answer> {
-    const { codec, dispatcher, near, time, waiters } = this.#options;
+    const { codec, time, waiters } = this.#options;
     const { ask, mode, schema } = options;
-    const { deadlineMs } = dispatcher;
     noteUnreadable(codec, name, unreadable, schema, { isReloaded: true });
-    const mayAdd = (answer: Answer): boolean =>
-      options.mayAdd === true && otherVersionOf(codec, answer, schema) !== undefined;
-    const giveUpMs = time.now() + (mayAdd(unreadable) ? options.maxPauseMs : 0);
+    const giveUpMs = time.now() + (this.#mayAdd(unreadable, options) ? options.maxPauseMs : 0);
     for (let round = 0; round < PAUSES_MS.length || time.now() < giveUpMs; round++) {
       const pauseMs = PAUSES_MS[Math.min(round, PAUSES_MS.length - 1)];
       const since = waiters.sequence;
       const answer = await ask('early');
       const isReadable = readAnswer(codec, answer, schema) !== undefined;
-      if (answer.status === 'hit') {
-        // This answer lacks the tags that a loader has to inherit.
-        if (isReadable) return isNested(mode) ? ask(mode) : answer;
-        options.onWait?.();
-        await waiters.sleep(name, since, pauseMs, time);
-        continue;
-      }
-      const { ms, staleMs, token } = answer;
-      // Marking the key as stale requires a load lease token, and a node that is not partitioned from its cluster.
-      if (token === undefined || staleMs !== undefined) return answer;
-      if (!isReadable && ms === 0 && answer.isThere && mayAdd(answer))
-        return this.#prepareToAdd(name, answer, token, ask);
-      if (!isReadable && ms === 0) break;
-      // The value has been replaced or invalidated in the meantime. The short load lease is exchanged for a normal one.
-      await dispatcher.engine.fail(name, token, '', 0, deadlineMs);
-      return ask(mode);
+      if (answer.status !== 'hit') return this.#replaceUnder(name, answer, isReadable, options);
+      // This answer lacks the tags that a loader has to inherit.
+      if (isReadable) return isNested(mode) ? ask(mode) : answer;
+      options.onWait?.();
+      await waiters.sleep(name, since, pauseMs, time);
     }
-    const leftMs = this.#replaced.has(name)
-      ? Math.min(this.#intervalEndMs - time.now(), options.maxPauseMs)
-      : 0;
+    return this.#markStaleAndAsk(name, options);
+  }
+
+  /** Handles an answer in the mode 'early' that is no hit. */
+  async #replaceUnder(
+    name: string,
+    answer: Answer,
+    isReadable: boolean,
+    options: ReloadOptions,
+  ): Promise<Answer> {
+    const { dispatcher } = this.#options;
+    const { ms, staleMs, token } = answer;
+    // Marking the key as stale requires a load lease token, and a node that is not partitioned from its cluster.
+    if (token === undefined || staleMs !== undefined) return answer;
+    if (!isReadable && ms === 0)
+      return this.#mayAdd(answer, options)
+        ? this.#prepareToAdd(name, answer, token, options.ask)
+        : this.#markStaleAndAsk(name, options);
+    // The value has been replaced or invalidated in the meantime. The short load lease is exchanged for a normal one.
+    await dispatcher.engine.fail(name, token, '', 0, dispatcher.deadlineMs);
+    return options.ask(options.mode);
+  }
+
+  async #markStaleAndAsk(name: string, { ask, mode, maxPauseMs }: ReloadOptions): Promise<Answer> {
+    const { dispatcher, near, time } = this.#options;
+    const leftMs = this.#replaced.has(name) ? Math.min(this.#intervalEndMs - time.now(), maxPauseMs) : 0;
     if (leftMs > 0) await pause(time, leftMs);
     this.#remember(name);
-    await dispatcher.engine.markStale(name, deadlineMs);
+    await dispatcher.engine.markStale(name, dispatcher.deadlineMs);
     // A part without this schema may have put the value into the near cache.
     near?.invalidate(name);
     return ask(mode);
+  }
+
+  #mayAdd(answer: Answer, { mayAdd = false, schema }: ReloadOptions): boolean {
+    return mayAdd && answer.isThere && otherVersionOf(this.#options.codec, answer, schema) !== undefined;
   }
 
   /** The renewal gives the short load lease of an early refresh its normal duration. */

@@ -12,6 +12,7 @@
  *
  * If the tag cannot be invalidated, the write fails as a whole, so it is retried like any other. See decision 0088.
  */
+import { ShortLivedMap } from '../../base/index.js';
 import { type ClientError, isDenied } from '../errors/errors.js';
 import { warnOnce } from '../errors/warnings.js';
 import { ANY_KEY, groupOfTag, type KeyTags } from '../keys/key-tags.pure.js';
@@ -50,7 +51,7 @@ export class KeyMarks {
   readonly #engine: () => MarkedEngine;
   readonly #forget: (tag: string) => void;
   /** The keys that are being written. Overlapping writes share their reports. */
-  readonly #watches = new Map<string, Watch>();
+  readonly #watches = new ShortLivedMap<string, Watch>();
 
   /** @param forget Drops the values with the tag of this name from the memory of this process. */
   constructor(tags: KeyTags, engine: () => MarkedEngine, forget: (tag: string) => void = () => {}) {
@@ -65,7 +66,7 @@ export class KeyMarks {
 
   /** Returns true if a driver has to report the marks of a key that it writes. */
   isWatched(name: string): boolean {
-    return this.#watches.size > 0 && this.#watches.has(name);
+    return this.#watches.size > 0 && this.#watches.get(name) !== undefined;
   }
 
   /** A driver calls this before the write resolves. */
@@ -87,16 +88,15 @@ export class KeyMarks {
     onFailure?: (tags: readonly string[]) => Promise<unknown>,
   ): Promise<T> {
     const watch = this.#watches.get(name) ?? { writes: 0, report: undefined };
-    const end = (): unknown => --watch.writes === 0 && this.#watches.delete(name);
     const onResult = (result: T): T | Promise<T> => {
-      end();
+      this.#endWatch(name, watch);
       if (watch.report === undefined) return result;
       const reached = this.followUp(name, watch.report, kind, deadlineMs);
       const tags = typeof watch.report === 'object' ? [ANY_KEY] : this.#tagsOf(name);
       return (onFailure === undefined ? reached : reached.catch(() => onFailure(tags))).then(() => result);
     };
     const onError = (error: unknown): never => {
-      end();
+      this.#endWatch(name, watch);
       throw error;
     };
     if (watch.writes++ === 0) this.#watches.set(name, watch);
@@ -111,12 +111,12 @@ export class KeyMarks {
   invalidateGroupOf(name: string, kind: InvalidationKind, deadlineMs: number): Promise<void> | undefined {
     const tag = tagIn(this.tags.prefix, name);
     const group = tag && groupOfTag(tag);
-    return group ? this.#invalidate(group, kind, deadlineMs).catch(warnIfDenied) : undefined;
+    return group ? this.#invalidate(group, kind, deadlineMs, warnIfDenied) : undefined;
   }
 
   /** Deletes all values that were built from any key. Call this after keys have been deleted without their names. */
   deleteDependents(deadlineMs: number): Promise<void> {
-    return this.#invalidate(ANY_KEY, 'delete', deadlineMs).catch(warnIfDenied);
+    return this.#invalidate(ANY_KEY, 'delete', deadlineMs, warnIfDenied);
   }
 
   /** This is public so that a mutant can override it. */
@@ -144,17 +144,36 @@ export class KeyMarks {
     }
   }
 
+  #endWatch(name: string, watch: Watch): void {
+    if (--watch.writes === 0) this.#watches.delete(name);
+  }
+
   #tagsOf(name: string): readonly string[] {
     return [this.tags.tagOf(name), this.tags.groupOf(name)];
   }
 
-  async #invalidate(tag: string, kind: InvalidationKind, deadlineMs: number): Promise<void> {
+  /** The server does not notify a client of its own changes, so the values are dropped here, even if the outcome is unknown. */
+  #invalidate(
+    tag: string,
+    kind: InvalidationKind,
+    deadlineMs: number,
+    onError: (error: ClientError) => void = rethrow,
+  ): Promise<void> {
     const name = tagName(this.tags.prefix, tag);
-    // The server does not notify a client of its own changes.
-    await this.#engine()
+    return this.#engine()
       .invalidateTag(name, kind, deadlineMs)
-      .finally(() => this.#forget(name));
+      .then(
+        () => this.#forget(name),
+        (error) => {
+          this.#forget(name);
+          onError(error);
+        },
+      );
   }
+}
+
+function rethrow(error: unknown): never {
+  throw error;
 }
 
 /** A user who may not touch tags can still write keys, as long as none of them is known to have a mark. */

@@ -752,8 +752,10 @@ export class RedisDriver implements Engine {
       else if (isMarked(ownMs, siteMs)) marks?.report(key, 'marked');
       return options.take(result);
     };
-    const names = this.#marksOf(key).map((name) => keyPrefix + name);
-    return this.#scripts.run(reportingMarks(script), key, [...names, ...args], { ...options, take });
+    const [own, site] = this.#marksOf(key);
+    const { deadlineMs, failed, isDue, canWait } = options;
+    const call = { deadlineMs, take, failed, isDue, canWait } as typeof options;
+    return this.#scripts.run(reportingMarks(script), key, [keyPrefix + own, keyPrefix + site, ...args], call);
   }
 
   #writeFailed(key: string, error: unknown): never {
