@@ -1,11 +1,14 @@
 /** The model test of servers that may be behind (model/behind-model.ts), for each way to get there, and against its mutants. */
 import assert from 'node:assert/strict';
 import dns from 'node:dns';
-import { afterAll, beforeAll, beforeEach, describe, type TestContext, test } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, type TestContext, test, vi } from 'vitest';
 import { type Cache, type CacheOptions, createCache } from '#layers/client';
 import { Fallbacks } from '#src/client/load/fallbacks.js';
 import { override } from '#src/client/mutant.testkit.js';
+import { keepEverything } from '#src/client/near/working-set.testkit.js';
+import { SentinelGroup } from '#src/engines/connection/sentinel-failover.js';
 import { AddressSamples } from '#src/engines/routing/behind/address-samples.pure.js';
+import { PartitionWatch } from '#src/engines/routing/behind/partition-watch.js';
 import { ROLE_VALID_MS, RoleWatch } from '#src/engines/routing/behind/role-watch.js';
 import {
   ioredisLibrary,
@@ -13,6 +16,7 @@ import {
   nodeRedisLibrary,
   otherLibraries,
 } from '../conformance/existing-clients.js';
+import { SentinelServers } from '../conformance/sentinel-world.js';
 import { becomesTrue, eventually, succeeds } from '../harness/eventually.js';
 import { missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
 import { skipFor } from '../harness/skip.js';
@@ -172,4 +176,78 @@ describe('Nuthatch', () => {
   for (const [name, options] of Object.entries(NEAR_CACHES))
     test(`a load balancer gains a second node, with ${name}`, (t) =>
       checkSplit(t, nodes[0], nodes[1], options));
+});
+
+describe('Sentinel', skipFor(missingRedis('6.2')), () => {
+  let servers: SentinelServers;
+  beforeEach(async () => {
+    servers = await SentinelServers.start('redis-server', 1_000);
+    return () => {
+      for (const server of [servers.replica.server, ...servers.sentinels]) server.signal('SIGCONT');
+      return servers.stop();
+    };
+  });
+
+  /** For the primary and the client, frozen processes are the same as the other side of a partition. */
+  function freeze(frozen: readonly TestServer[]): () => void {
+    const thaw = (): void => {
+      for (const server of frozen) server.signal('SIGCONT');
+    };
+    for (const server of frozen) server.signal('SIGSTOP');
+    return thaw;
+  }
+
+  async function checkPartition(
+    t: TestContext,
+    reachedSentinels: number,
+    isNoticed?: () => boolean,
+  ): Promise<void> {
+    t.onTestFinished(keepEverything());
+    const cache = open(t, { url: servers.url, invalidationDeadline: '1m' });
+    let thaw = (): void => {};
+    let deleted: Promise<unknown> | undefined;
+    const begin = async (): Promise<void> => {
+      thaw = freeze([servers.replica.server, ...servers.sentinels.slice(reachedSentinels)]);
+      await eventually(isNoticed ?? isBypassed(cache), 'the partition is noticed');
+      deleted = cache.delete('other');
+    };
+    const end = async (): Promise<void> => {
+      assert.equal(
+        cache.stats().pendingInvalidations,
+        1,
+        'the acknowledgement of this primary does not count',
+      );
+      thaw();
+      await deleted;
+    };
+    await checkServerBehind(cache, { begin, end });
+  }
+
+  test('a primary is cut off together with the client and one Sentinel', (t) => checkPartition(t, 1));
+  test('a primary is cut off together with the client alone', (t) => checkPartition(t, 0));
+
+  test('a primary that keeps its replica is used while the Sentinels have no quorum', async (t) => {
+    const hasQuorum = vi.spyOn(SentinelGroup.prototype, 'hasQuorum', 'get');
+    t.onTestFinished(() => hasQuorum.mockRestore());
+    const cache = open(t, { url: servers.url, near: false });
+    await cache.set('a', 'old');
+    freeze(servers.sentinels.slice(1));
+    await eventually(() => hasQuorum.mock.results.at(-1)?.value === false, 'the quorum is lost');
+    await eventually(async () => (await cache.get('a')) === 'old', 'the cache gives hits');
+    assert.equal(await cache.delete('a'), true);
+  });
+
+  test('the model detects a client that ignores the partition', async (t) => {
+    let isNoticed = false;
+    const ignoring = (isCutOff: () => boolean) =>
+      function (this: PartitionWatch) {
+        isNoticed ||= isCutOff.call(this);
+        return false;
+      };
+    t.onTestFinished(override(PartitionWatch, 'isCutOff', ignoring)());
+    await assert.rejects(
+      checkPartition(t, 1, () => isNoticed),
+      /a wrong result/,
+    );
+  });
 });

@@ -15,6 +15,8 @@ export interface Endpoint {
   readonly name?: string;
   /** The number of times that the primary has moved to another server. */
   readonly moves: number;
+  /** False while the primary could move without the endpoint hearing of it. Only Sentinels have a quorum. */
+  readonly hasQuorum?: boolean;
   /**
    * Finds the primary before each attempt to connect. If the endpoint does not have this method, the connection uses
    * its own host and port.

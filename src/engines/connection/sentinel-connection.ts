@@ -30,17 +30,17 @@ export class SentinelConnection {
   readonly #address: string;
   readonly #connection: Connection;
   readonly #onPrimary: () => void;
-  readonly #onCutOff: () => void;
+  readonly #onDown: () => void;
   readonly #question: readonly string[];
   #primary: ServerPlace | undefined;
   #problem: ClientError | undefined;
 
   /**
    * @param onPrimary Called each time the Sentinel reports a primary, in the order in which its messages arrive.
-   * @param onCutOff Called when the Sentinel reaches too few of the others to be sure of noticing a failover.
+   * @param onDown Called when the Sentinel has lost contact with a server or with another Sentinel.
    */
-  constructor(server: SentinelServer, group: string, onPrimary: () => void, onCutOff: () => void) {
-    this.#onCutOff = onCutOff;
+  constructor(server: SentinelServer, group: string, onPrimary: () => void, onDown: () => void) {
+    this.#onDown = onDown;
     this.server = server;
     this.#group = group;
     this.#address = formatAddress(server.host, server.port);
@@ -54,7 +54,7 @@ export class SentinelConnection {
       onPush: ([kind, channel, message]) => {
         if (kind !== 'message') return;
         if (channel === PROMOTED) this.#onPromoted(String(message));
-        else if (channel === DOWN) this.checkQuorum();
+        else if (channel === DOWN) this.#onDown();
         else this.#onSwitched(String(message));
       },
     });
@@ -94,11 +94,15 @@ export class SentinelConnection {
     return maps.map(({ items }) => placeOf(items[items.indexOf('ip') + 1], items[items.indexOf('port') + 1]));
   }
 
-  /** Calls `onCutOff` if the Sentinel has no quorum. If it denies the question, it is still trusted. */
-  checkQuorum(): void {
-    this.#connection.call(['SENTINEL', 'CKQUORUM', this.#group]).catch((error) => {
-      if (error instanceof ReplyFailure && error.replyCode === 'NOQUORUM') this.#onCutOff();
-    });
+  /**
+   * Resolves to true if the Sentinel reaches enough of the others to be sure of noticing a failover. One that denies the question is
+   * trusted, and one that does not reply is not.
+   */
+  hasQuorum(): Promise<boolean> {
+    return this.#connection.call(['SENTINEL', 'CKQUORUM', this.#group]).then(
+      () => true,
+      (error) => error instanceof ReplyFailure && error.replyCode !== 'NOQUORUM',
+    );
   }
 
   close(): void {

@@ -24,8 +24,10 @@ import { SentinelConnection, type SentinelServer } from './sentinel-connection.j
 const PORT = 26_379;
 const HEAD_START_MS = 250;
 const SWITCH_SENTINEL_MS = 3_000;
-/** The interval at which the connected Sentinel is polled, in case a failover message was lost. */
-const CHECK_MS = 5_000;
+/** The interval at which the connected Sentinel is polled, in case a failover message was lost or the Sentinel is cut off. */
+const CHECK_MS = 1_000;
+/** A Sentinel that has regained its quorum may still name the former primary, because the others announce theirs only every 2 s. */
+const CATCH_UP_MS = 2_500;
 const MAX_SENTINELS = 32;
 
 const ignore = (): undefined => undefined;
@@ -64,6 +66,8 @@ export class SentinelGroup implements Endpoint {
   #moves = 0;
   /** The time of the first attempt to connect since the last successful one. */
   #failingSinceMs: number | undefined;
+  /** Since when the client has reached a Sentinel with a quorum. It is Infinity while it reaches none. */
+  #quorumSinceMs = Number.NEGATIVE_INFINITY;
   readonly #connections = new Set<() => void>();
   #check: Timer | undefined;
 
@@ -86,6 +90,14 @@ export class SentinelGroup implements Endpoint {
   /** The number of times that the primary has moved to another server. */
   get moves(): number {
     return this.#moves;
+  }
+
+  /** False while the client might not hear of a failover. */
+  get hasQuorum(): boolean {
+    return (
+      this.#quorumSinceMs === Number.NEGATIVE_INFINITY ||
+      this.#time.now() - this.#quorumSinceMs >= CATCH_UP_MS
+    );
   }
 
   /**
@@ -138,14 +150,27 @@ export class SentinelGroup implements Endpoint {
     if (this.#sentinel?.isConnected === true) {
       this.#checkNow(ignore);
       // A new Sentinel is not checked at once, or the client would go round in a busy loop if none had a quorum.
-      this.#sentinel.checkQuorum();
+      void this.#checkQuorum(this.#sentinel);
       return;
     }
+    this.#quorumSinceMs = Number.POSITIVE_INFINITY;
     // Connecting to a Sentinel can hang and keep the process alive, so the attempt must run in a retry round (see
     // retry-rounds.ts).
     const { connectDeadlineMs = connectionDefaults.connectDeadlineMs } = this.#servers[0] ?? {};
     this.#check = retryRoundsOf(this.#time).schedule((end) => this.#checkNow(end), 0, connectDeadlineMs);
   };
+
+  async #checkQuorum(sentinel: SentinelConnection): Promise<void> {
+    const hasQuorum = await sentinel.hasQuorum();
+    if (sentinel !== this.#sentinel) return;
+    this.#quorumSinceMs = hasQuorum
+      ? Math.min(this.#quorumSinceMs, this.#time.now())
+      : Number.POSITIVE_INFINITY;
+    if (hasQuorum) return;
+    this.#skipSentinel();
+    this.#check?.cancel();
+    this.#checkAgain();
+  }
 
   #checkNow(end: () => void): void {
     this.#check = this.#time.later(this.#checkAgain, CHECK_MS, false);
@@ -208,13 +233,8 @@ export class SentinelGroup implements Endpoint {
     const onPrimary = (): void => {
       if (sentinel === this.#sentinel) this.#follow(sentinel);
     };
-    const onCutOff = (): void => {
-      if (sentinel !== this.#sentinel) return;
-      this.#skipSentinel();
-      this.#check?.cancel();
-      this.#checkAgain();
-    };
-    const sentinel = new SentinelConnection(server, this.name, onPrimary, onCutOff);
+    const onDown = (): void => void this.#checkQuorum(sentinel);
+    const sentinel: SentinelConnection = new SentinelConnection(server, this.name, onPrimary, onDown);
     this.#awaited.add(sentinel);
     await sentinel.ask().finally(() => this.#awaited.delete(sentinel));
     return sentinel;
@@ -225,6 +245,7 @@ export class SentinelGroup implements Endpoint {
     this.#primary = primary;
     if (before === undefined || (before.host === primary?.host && before.port === primary.port)) return;
     this.#moves++;
+    this.#quorumSinceMs = Number.NEGATIVE_INFINITY;
     for (const renew of [...this.#connections]) renew();
   }
 

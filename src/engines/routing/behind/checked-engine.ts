@@ -1,14 +1,18 @@
 /**
  * Wraps the driver of a standalone server, and withholds its answers while it may lack acknowledged invalidations (see
- * drivers/server-behind.ts). That is so while it is a replica (role-watch.ts), and while its address also leads to another
- * primary (address-watch.ts). For a cluster, cluster/cluster-read.ts applies the same rule.
+ * drivers/server-behind.ts). That is so while it is a replica (role-watch.ts), while its address also leads to another
+ * primary (address-watch.ts), and while Sentinels may have replaced it (partition-watch.ts). In that last case, its acknowledgements of
+ * invalidations do not count either, so they stay pending for its successor. For a cluster, cluster/cluster-read.ts applies the same rule.
  */
 import type { Answer } from '../../drivers/answer.js';
 import { type Engine, handleRead, type ReadHandler, type ReadMode } from '../../drivers/engine.js';
 import { ServerBehind } from '../../drivers/server-behind.js';
+import { ClientError } from '../../errors/errors.js';
 import type { TimeSource } from '../../time/time-source.js';
+import type { EngineCall } from '../delegating-engine.js';
 import { ForwardingEngine, fixedSource } from '../engine-source.js';
 import type { AddressWatch } from './address-watch.js';
+import type { PartitionWatch } from './partition-watch.js';
 import type { RoleWatch } from './role-watch.js';
 
 /** If a former primary is still a replica after this time, the address is wrong, and the application is warned. */
@@ -20,28 +24,37 @@ export interface ServerWatches {
   readonly role?: RoleWatch | undefined;
   /** It is undefined if the cache cannot open connections to the address itself. */
   readonly address?: AddressWatch | undefined;
+  /** It is undefined without Sentinels. */
+  readonly partition?: PartitionWatch | undefined;
 }
 
 export class CheckedEngine extends ForwardingEngine {
   readonly role: RoleWatch | undefined;
   readonly #address: AddressWatch | undefined;
+  readonly #partition: PartitionWatch | undefined;
   readonly #time: TimeSource;
 
-  constructor(driver: Engine, { role, address }: ServerWatches, time: TimeSource) {
+  constructor(driver: Engine, { role, address, partition }: ServerWatches, time: TimeSource) {
     super(fixedSource(driver));
     this.role = role;
     this.#address = address;
+    this.#partition = partition;
     this.#time = time;
   }
 
   get isBehind(): boolean {
-    return this.role?.replicaSinceMs !== undefined || this.#address?.isSplit === true;
+    return (
+      this.role?.replicaSinceMs !== undefined ||
+      this.#address?.isSplit === true ||
+      this.#partition?.isCutOff() === true
+    );
   }
 
   /** Lets the watches ask their questions, if those are due. */
   update(): void {
     const nowMs = this.#time.now();
     this.role?.update(nowMs);
+    this.#partition?.update(nowMs);
     this.#address?.update(nowMs, this.role?.replicaSinceMs !== undefined);
   }
 
@@ -50,12 +63,28 @@ export class CheckedEngine extends ForwardingEngine {
     return this.source.engine.read(key, mode, deadlineMs, new CheckedRead(this, key, handler));
   }
 
+  /** Every call other than a read passes through this method. */
+  protected override delegate<T>(key: string, deadlineMs: number, call: EngineCall<T>): Promise<T> {
+    const partition = this.#partition;
+    if (partition === undefined) return super.delegate(key, deadlineMs, call);
+    partition.update(this.#time.now());
+    return super.delegate(key, deadlineMs, call).then((result) => {
+      if (partition.isCutOff()) throw new ClientError('BEHIND', this.#cutOffMessage, { mayHaveRun: true });
+      return result;
+    });
+  }
+
+  get #cutOffMessage(): string {
+    return `The server (${this.description}) may have been replaced, because it has lost a replica, and no Sentinel with a quorum can be reached. Reads bypass the cache, and invalidations stay pending, until the network or the Sentinels recover.`;
+  }
+
   /** Releases the load lease in an answer, and returns the error that takes the answer's place. */
   withhold(key: string, answer: Answer): ServerBehind {
     if (answer.token !== undefined)
       this.fail(key, answer.token, '', 0, RELEASE_DEADLINE_MS).catch(() => {
         // The load lease expires by itself.
       });
+    if (this.#partition?.isCutOff()) return new ServerBehind(answer, this.#cutOffMessage);
     const { role, description } = this;
     const effect = 'Reads bypass the cache, because they could return deleted values.';
     if (role?.replicaSinceMs === undefined) {
@@ -70,6 +99,7 @@ export class CheckedEngine extends ForwardingEngine {
   override close(): void {
     super.close();
     this.#address?.close();
+    this.#partition?.close();
   }
 }
 
