@@ -293,9 +293,13 @@ for (const program of ['valkey-server', 'redis-server']) {
         await replica.follow(primary);
         await replica.promote();
         const early = await opener(t, { url: replica.url })(prefix);
-        const keys = ['deleted', 'expired', 'replaced', 'written', 'tagged'];
+        const keys = ['deleted', 'expired', 'replaced', 'written', 'tagged', 'cleared:1'];
         for (const key of keys) await store(early, key, 'old', key === 'tagged' ? ['tag'] : []);
-        await Promise.all([late.deleteMany(['deleted', 'set later']), late.expire('expired')]);
+        await Promise.all([
+          late.deleteMany(['deleted', 'set later']),
+          late.expire('expired'),
+          late.deleteByPrefix('cleared:'),
+        ]);
         await Promise.all([
           late.set('replaced', 1),
           late.writeThrough('written', () => 1),

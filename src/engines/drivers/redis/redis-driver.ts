@@ -7,11 +7,12 @@
  * the driver writes a key, it wakes the key's waiting readers itself, because not every server reports changes. It also
  * wakes them when a write misses its deadline, since the write may have been executed.
  */
+
 import type { Reply } from '../../../resp/index.js';
 import type { Argument } from '../../connection/command-encoder.js';
 import { utf8Text } from '../../connection/string-decoders.js';
 import { ClientError, isDenied, ReplyFailure } from '../../errors/errors.js';
-import { NO_TAGS } from '../../keys/tag-names.pure.js';
+import { NO_TAGS, RESERVED } from '../../keys/tag-names.pure.js';
 import { leaseClock, leftMs } from '../../time/time-source.js';
 import type { Answer, FailedAnswer } from '../answer.js';
 import { failedAnswer, withTags } from '../answer.js';
@@ -622,6 +623,19 @@ export class RedisDriver implements Engine {
     });
   }
 
+  async #repeatClear(prefix: string, deadlineMs: number): Promise<void> {
+    const { time, caller } = this.#parts;
+    const failed = (error: unknown): number | Promise<never> =>
+      error instanceof ReplyFailure && error.replyCode === 'WRONGTYPE' ? 0 : Promise.reject(error);
+    const remove = (keys: Uint8Array[], ms: number): Promise<number>[] =>
+      keys.map((key) =>
+        this.#scripts.run(markLoadedStaleScript, key, [], { deadlineMs: ms, take: count, failed }),
+      );
+    await deleteByPrefix(caller, { prefix, deadlineMs, time, remove }).finally(() =>
+      this.#changed(undefined),
+    );
+  }
+
   /** `remove` deletes a single key. The cluster router passes its own implementation. */
   async clear(
     prefix: string,
@@ -638,7 +652,10 @@ export class RedisDriver implements Engine {
       // This deletes the key that equals the prefix. Because this is a write, it also makes `clear` fail on a replica,
       // where the scan could miss keys.
       const removed = Number(await remove(prefixBytes, callDeadline(deadlineMs)));
-      return removed + (await deleteByPrefix(caller, { prefix, deadlineMs, time, remove: removeAll }));
+      const found = await deleteByPrefix(caller, { prefix, deadlineMs, time, remove: removeAll });
+      // The suffix keeps this record apart from that of a key with the same name.
+      this.#late?.acknowledged(prefix + RESERVED, (_, ms) => this.#repeatClear(prefix, ms));
+      return removed + found;
     } catch (error) {
       if (isLate(error)) this.#changed(undefined);
       throw error;
