@@ -38,8 +38,11 @@ afterEach(() => {
 
 afterAll(async () => {
   const endMs = performance.now() + CLOSE_TIMEOUT_MS;
-  while (stillOpen().length > 0 && performance.now() < endMs)
+  while (stillOpen().length > 0 && performance.now() < endMs) {
     await new Promise((resolve) => setTimeout(resolve, 5).unref());
+    // Each timer of a cache ends in an immediate, even one that keeps no program alive. Let those run before counting.
+    await new Promise(setImmediate);
+  }
   meta.cpuSeconds = cpuSeconds() - cpuSecondsBefore;
   const open = stillOpen();
   globalThis.foreignResources.push(...open);
