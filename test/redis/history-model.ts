@@ -78,7 +78,7 @@ export async function runHistoryModel(
   prefix: string,
   rounds: number,
 ): Promise<void> {
-  const seed = Date.now() >>> 0;
+  const seed = Number(process.env['MODEL_SEED'] ?? 1);
   const random = new Random(seed);
   const pick = <T>(items: readonly T[]): T => items[random.uint32() % items.length];
   const caches = await Promise.all(opens.map((open) => open(prefix)));
@@ -124,7 +124,13 @@ export async function runHistoryModel(
       assert.ok(value === undefined || value === rows[id], `get has brought back row ${id} ${where}.`);
       assert.equal(await read(cache, id), rows[id], `Row ${id} is back ${where}.`);
       const session = `session:${round}:${id}`;
-      assert.equal(await cache.getOrLoad(session, () => 'lost'), id, `Session ${id} is lost ${where}.`);
+      const seen: unknown[] = [];
+      const stop = cache.on('cacheError', ({ error }) => seen.push(error));
+      const found = await cache.getOrLoad(session, () => 'lost', {
+        onOutcome: (outcome) => seen.push(outcome),
+      });
+      stop();
+      assert.equal(found, id, `Session ${id} is lost in cache ${caches.indexOf(cache)} ${where}: ${seen}`);
     }
     assert.equal(await pick(caches).increment(`count:${round}`), 2);
     await settle();

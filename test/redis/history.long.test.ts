@@ -78,7 +78,8 @@ class Server implements LosingServers {
   }
 
   beginLoss(): Promise<unknown> {
-    return call(this.port, 'SAVE');
+    // SAVE is refused while the server is writing a snapshot for a replica.
+    return eventually(async () => (await call(this.port, 'SAVE')) === 'OK', 'the snapshot is saved', POLL);
   }
 
   async changeHistory(): Promise<void> {
