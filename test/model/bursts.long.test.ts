@@ -19,6 +19,8 @@ const PATIENCE = {
   lease: '30s',
   waitTimeout: '1m',
   ttl: '1h',
+  // A loader keeps its place in the group while the mark of its nested read waits behind the burst.
+  groups: { default: { maxQueuedMs: 60_000 } },
 } as const;
 
 const numbers = (count: number): number[] => Array.from({ length: count }, (_, i) => i);
