@@ -2,14 +2,14 @@
  * The read lease of a near cache, for the values that came over one connection. While it lasts, the node acknowledges no
  * delete of such a value before this process has dropped it. docs/internals/cluster.md describes the protocol.
  *
- *   here    ── LEASE.PUSHES n ──┤ sentMs ──────────── READ_LEASE_MS ───────────┤ over
+ *   here    ── LEASE.PUSHES n ──┤ sentMs ─────── the granted length ───────────┤ over
  *   node          └── answers with its count, behind all earlier pushes ──> extended
  *
  * Times are those of a HolderClock. A lease that is over only hides the values: the next answer arrives behind the pushes
  * of all that were deleted meanwhile, so what is left is valid again.
  */
 
-/** Heartbeats are sent every 250 ms, so one may be lost. */
+/** The length of the longest read lease. */
 export const READ_LEASE_MS = 500;
 
 export class ReadLease {
@@ -37,16 +37,21 @@ export class ReadLease {
 
   /**
    * A heartbeat was answered. `sentMs`: when it was sent; `count`: the invalidations that the node has sent, or undefined
-   * if it grants no lease. Returns false if some were lost: then nothing that came over this connection may be used.
+   * if it grants no lease; `leaseMs`: the length that it has granted. Returns false if some were lost: then nothing that came over this connection may be used.
    */
-  answered(sentMs: number, count: number | undefined): boolean {
+  answered(sentMs: number, count: number | undefined, leaseMs = READ_LEASE_MS): boolean {
     if (count === undefined) return true;
     if (count !== this.#pushes) {
       this.end();
       return false;
     }
-    this.#untilMs = Math.max(this.#untilMs, sentMs + READ_LEASE_MS);
+    this.#untilMs = Math.max(this.#untilMs, sentMs + leaseMs);
     return true;
+  }
+
+  /** Continues from the node's count after invalidations were lost. The caller must have dropped all values. */
+  resumeFrom(count: number): void {
+    this.#pushes = count;
   }
 
   /** The connection is closed. */

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { test } from 'vitest';
+import { READ_LEASE_MS } from '../../base/index.js';
 import { READ_LEASE_GRACE_MS as G, ReadLeases } from './near-cache-read-leases.js';
 
 const CONNECTIONS = [0, 1, 2];
@@ -54,7 +55,7 @@ test('a reply waits for the right pushes, and no longer than until they are conf
         } else if (one.kind === 'beat') {
           const { connection, unread, isGranted } = one;
           read[connection] = Math.max(read[connection] as number, (sent[connection] as number) - unread);
-          leases.heartbeat(connection, read[connection] as number, isGranted, nowMs);
+          leases.heartbeat(connection, read[connection] as number, isGranted ? READ_LEASE_MS : 0, nowMs);
           if (isGranted) answeredMs[connection] = nowMs;
         } else {
           const isMeant = ({ key }: ToldPush): boolean =>

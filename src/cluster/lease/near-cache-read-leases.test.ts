@@ -22,7 +22,12 @@ class Bench {
 
   /** The client has read all pushes but the last `unread`. */
   beat(connection: number, unread = 0, isGranted = true): void {
-    this.leases.heartbeat(connection, (this.sent[connection] as number) - unread, isGranted, this.nowMs);
+    this.leases.heartbeat(
+      connection,
+      (this.sent[connection] as number) - unread,
+      isGranted ? READ_LEASE_MS : 0,
+      this.nowMs,
+    );
   }
 
   push(connection: number, key?: string): void {

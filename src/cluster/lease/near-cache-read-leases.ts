@@ -3,7 +3,7 @@
  * on this node, so that the reply to the write can wait for them. docs/internals/cluster.md describes the protocol.
  *
  * - Each invalidation push is remembered until the client confirms it, or until the client's read lease has ended. The
- *   read lease ends READ_LEASE_GRACE_MS after the last heartbeat that was answered before the push.
+ *   client chooses the length of its read lease, which counts from the last grant before the push.
  * - The reply to a write waits for the pushes that are remembered at that moment and concern its keys, or all keys.
  *
  * Times come from the monotonic clock. If that clock stands still, replies only wait longer, which is safe.
@@ -15,8 +15,8 @@
 import { READ_LEASE_MS } from '../../base/index.js';
 import { graceMs } from '../../topology/index.js';
 
-/** This long after the node has answered a heartbeat, the read lease has certainly ended on the client's clock too. */
-export const READ_LEASE_GRACE_MS = graceMs({ leaseMs: READ_LEASE_MS, driftPermille: 50, slackMs: 20 });
+/** This long after the node has granted a read lease, even the longest one has certainly ended on the client's clock too. */
+export const READ_LEASE_GRACE_MS = graceOf(READ_LEASE_MS);
 
 /** This many remembered pushes take about 15 MB. */
 export const MAX_PUSHES = 100_000;
@@ -29,7 +29,7 @@ type Key = string | typeof ALL;
 
 /** A connection that holds a read lease, or held one that may not have ended yet. */
 interface Holder {
-  answeredMs: number;
+  untilMs: number;
   /** The list of the connection's unconfirmed pushes, oldest first. */
   first: Push | undefined;
   last: Push | undefined;
@@ -78,7 +78,7 @@ class PushGroup {
 export class ReadLeases {
   /** Called when a reply has nothing left to wait for. It is not called when a wait ends because time has passed. */
   onSettled: () => void = () => {};
-  /** The holders by connection, ordered by when their last heartbeat was answered, oldest first. */
+  /** The holders by connection, ordered by their last grant, oldest first. */
   readonly #holders = new Map<number, Holder>();
   /** The newest group of each key that has unconfirmed pushes. */
   readonly #groups = new Map<Key, PushGroup>();
@@ -111,18 +111,18 @@ export class ReadLeases {
   }
 
   /**
-   * Records a client's heartbeat (LEASE.PUSHES).
+   * Records that a client has sent LEASE.PUSHES.
    *
    * @param pushes The number of pushes that the client has read.
-   * @param isGranted True if the answer extends the client's read lease. Only a standalone node, or a primary that
-   *   holds its write lease, may grant that.
+   * @param leaseMs The length of the read lease that the answer grants, from 0 for none to READ_LEASE_MS. Only a standalone
+   *   node, or a primary that holds its write lease, may grant one.
    */
-  heartbeat(connection: number, pushes: number, isGranted: boolean, nowMs: number): void {
+  heartbeat(connection: number, pushes: number, leaseMs: number, nowMs: number): void {
     this.forgetLapsed(nowMs);
-    const holder = this.#holders.get(connection) ?? { answeredMs: NEVER, first: undefined, last: undefined };
+    const holder = this.#holders.get(connection) ?? { untilMs: NEVER, first: undefined, last: undefined };
     const hasSettled = this.#confirm(holder, pushes, nowMs);
-    if (isGranted) {
-      holder.answeredMs = nowMs;
+    if (leaseMs > 0) {
+      holder.untilMs = Math.max(holder.untilMs, nowMs + graceOf(leaseMs));
       this.#holders.delete(connection);
       this.#holders.set(connection, holder);
     }
@@ -134,14 +134,15 @@ export class ReadLeases {
    *
    * @param key The key that has changed, or undefined for all keys.
    * @param number The number of pushes that were sent on this connection, including this one.
+   * @returns False if the client holds no read lease, so that it need not confirm the push.
    */
-  pushed(connection: number, key: string | undefined, number: number, nowMs: number): void {
+  pushed(connection: number, key: string | undefined, number: number, nowMs: number): boolean {
     const holder = this.#holders.get(connection);
     const untilMs = this.untilMs(holder);
-    if (holder === undefined || untilMs <= nowMs) return;
+    if (holder === undefined || untilMs <= nowMs) return false;
     if (this.#pushes >= MAX_PUSHES) {
       this.#allWaitUntilMs = Math.max(this.#allWaitUntilMs, untilMs);
-      return;
+      return true;
     }
     const group = this.#openGroup(key);
     group.add(untilMs);
@@ -150,6 +151,7 @@ export class ReadLeases {
     else holder.last.next = push;
     holder.last = push;
     this.#pushes++;
+    return true;
   }
 
   /** Must be called when all keys are removed, in addition to calling `pushed` for each open connection. */
@@ -250,7 +252,7 @@ export class ReadLeases {
 
   /** Returns the time at which this client's read lease has certainly ended. */
   protected untilMs(holder: Holder | undefined): number {
-    return holder === undefined ? NEVER : holder.answeredMs + READ_LEASE_GRACE_MS;
+    return holder?.untilMs ?? NEVER;
   }
 
   #openGroup(key: Key): PushGroup {
@@ -289,4 +291,8 @@ export class ReadLeases {
     }
     return hasSettled;
   }
+}
+
+function graceOf(leaseMs: number): number {
+  return graceMs({ leaseMs, driftPermille: 50, slackMs: 20 });
 }

@@ -13,7 +13,7 @@ export const leaseCommands = [
     since: '0.1.0',
     summary: 'Returns a value, or a lease to load it.',
     syntax:
-      'key [NOLEASE | COPY | EARLY | WRITE] [WAIT milliseconds] [LEASE milliseconds] [SHARE milliseconds] [NESTED] [QUIET]',
+      'key [NOLEASE | COPY | EARLY | WRITE] [WAIT milliseconds] [LEASE milliseconds] [SHARE milliseconds] [NESTED] [QUIET] [KEEP]',
   },
   {
     name: 'lease.fill',
@@ -25,7 +25,7 @@ export const leaseCommands = [
     since: '0.1.0',
     summary: 'Stores a loaded value, unless the key has changed since the lease was granted.',
     syntax:
-      'key token value [PX milliseconds] [FRESH milliseconds] [LOAD milliseconds] [ABSENT] [TAGS count tag [tag ...]] [IFSAME]',
+      'key token value [PX milliseconds] [FRESH milliseconds] [LOAD milliseconds] [ABSENT] [TAGS count tag [tag ...]] [IFSAME] [KEEP]',
   },
   {
     name: 'lease.fail',
@@ -201,7 +201,7 @@ export const leaseCommands = [
     since: '0.1.0',
     summary:
       'Returns the number of invalidations sent to this connection, and confirms those that were read. The keys count as used, and their near hits count for HOTKEYS.',
-    syntax: '[<read | NOLEASE> [key near-hits ...]]',
+    syntax: '[<read [milliseconds] | NOLEASE> [key near-hits ...]]',
   },
   {
     name: 'lease.acks',

@@ -9,12 +9,12 @@
  */
 import type { Socket } from 'node:net';
 import { addressText, Block } from '../../base/index.js';
+import type { Confirmations } from '../../cluster/index.js';
 import type { ReplyWriter, Request, RequestReader } from '../../resp/index.js';
 import { LeaseClient } from '../../store/index.js';
 import type { User } from '../acl/user.js';
 import type { CommandTraits } from '../command-facts/command-traits.js';
 import type { Transaction } from '../dispatch/transaction-queue.js';
-import type { Confirmations } from '../keyspace/confirmations.js';
 import type { WorkMeter } from '../work-meter.js';
 import type { Wire } from './wire.js';
 

@@ -13,6 +13,7 @@
  * - Clients that confirm their messages by LEASE.PUSHES have a read lease: replies to deletes wait for them, also some
  *   time after their connection has closed. cluster/lease/near-cache-read-leases.ts knows for how long.
  * - After CLIENT CACHING NOLEASE, a key is tracked outside the read lease. No reply waits for its message, which says so.
+ *   So do all messages to a client that asks for read leases on demand, while it holds none.
  * - The session that executes a command gets its own invalidations after the reply; others get theirs at once.
  * - NOLOOP hides only keys that the client changed itself, not what its command expired or evicted from the table. With
  *   a read lease it hides a key only if the client remains its reader, as after LEASE.FILL. Otherwise others' deletes
@@ -21,7 +22,7 @@
  * - Databases are ignored, as in Redis. Unlike in Redis, SWAPDB invalidates everything.
  */
 import { type Block, byteString, type Random } from '../../base/index.js';
-import type { ReadLeases } from '../../cluster/index.js';
+import { Confirmations, type ReadLeases } from '../../cluster/index.js';
 import { CommandKeys, type ReplyWriter, type Request } from '../../resp/index.js';
 import { MAX_KEY_BYTES, type Store } from '../../store/index.js';
 import { type CommandTraits, Trait } from '../command-facts/command-traits.js';
@@ -36,7 +37,6 @@ import {
   type TrackingState,
 } from '../connection/session.js';
 import type { SessionTable } from '../connection/session-table.js';
-import { Confirmations } from './confirmations.js';
 import { Broadcasts } from './tracking-broadcasts.js';
 import { type Readers, TrackingTable } from './tracking-table.js';
 
@@ -162,19 +162,28 @@ export class Tracking {
   }
 
   /**
-   * The client says how many invalidations it has read. Returns whether it gets a read lease: it may serve the values that
-   * it keeps for some time, and replies to deletes wait for it. `mayGrant`: if it reads them in time.
+   * Records how many invalidations a client has read, and returns the length of the read lease that it gets. For that time, it
+   * may serve the values that it keeps, and replies to deletes wait for it.
+   *
+   * @param wantedMs The length to grant if the client confirms its invalidations quickly enough.
    */
-  confirm(session: Session, read: number, mayGrant: boolean): boolean {
-    const { tracking, invalidations, id } = session;
-    if (tracking === undefined) return false;
+  confirm(session: Session, read: number, wantedMs: number, isOnDemand: boolean): number {
+    const { tracking, id } = session;
+    if (tracking === undefined) return 0;
     const { readLeases, clock } = this.#node;
-    tracking.confirmations ??= new Confirmations();
+    const confirmations = (tracking.confirmations ??= new Confirmations());
     const nowMs = clock.monotonicMs();
-    const isGranted = tracking.confirmations.areInTime(read, invalidations, nowMs) && mayGrant;
-    readLeases.heartbeat(id, read, isGranted, nowMs);
-    if (isGranted) this.#node.modes |= NodeMode.HOLDS_REPLIES;
-    return isGranted;
+    confirmations.isOnDemand = isOnDemand;
+    confirmations.confirmed(read, nowMs);
+    const leaseMs = wantedMs > 0 && confirmations.deserves(wantedMs, nowMs) ? wantedMs : 0;
+    readLeases.heartbeat(id, read, leaseMs, nowMs);
+    if (leaseMs > 0) this.#node.modes |= NodeMode.HOLDS_REPLIES;
+    return leaseMs;
+  }
+
+  /** Tracks the keys of the current command, as if CLIENT CACHING YES had preceded it. */
+  keep({ tracking }: Session): void {
+    if (tracking?.optIn === true) tracking.caching = 'yes';
   }
 
   remember(session: Session, command: CommandTraits, request: Request): void {
@@ -310,13 +319,15 @@ export class Tracking {
     else this.#send(session, tracking, what, isLeased);
   }
 
-  #send(session: Session, state: TrackingState, what: Invalidation, isLeased = true): void {
+  #send(session: Session, state: TrackingState, what: Invalidation, mayBeLeased = true): void {
+    const { confirmations } = state;
+    let isLeased = mayBeLeased;
     const target = state.redirect === 0 ? session : this.#node.sessions.find(state.redirect);
     if (target !== undefined) target.invalidations++;
-    if (state.confirmations !== undefined) {
+    if (confirmations !== undefined) {
       // A client with a read lease must find that it has missed what it redirected.
       if (target !== session) session.invalidations++;
-      if (isLeased) this.#expectConfirmation(session, what);
+      isLeased &&= this.#expectConfirmation(session, confirmations, what) || !confirmations.isOnDemand;
     }
     if (target === undefined) {
       state.brokenRedirect = true;
@@ -340,11 +351,19 @@ export class Tracking {
     if (target.protocol === 3 && !isLeased) out.bulkText('nolease');
   }
 
-  #expectConfirmation({ id, invalidations }: Session, what: Invalidation): void {
+  /** Returns false if the session holds no read lease at the moment. */
+  #expectConfirmation(
+    { id, invalidations }: Session,
+    confirmations: Confirmations,
+    what: Invalidation,
+  ): boolean {
     const { readLeases, clock } = this.#node;
     const nowMs = clock.monotonicMs();
-    if (what === 'everything') readLeases.pushed(id, undefined, invalidations, nowMs);
-    else for (const key of what) readLeases.pushed(id, key, invalidations, nowMs);
+    let isAwaited = false;
+    for (const key of what === 'everything' ? [undefined] : what)
+      isAwaited = readLeases.pushed(id, key, invalidations, nowMs);
+    if (isAwaited) confirmations.awaited(invalidations, nowMs);
+    return isAwaited;
   }
 
   #sayBroken(session: Session, redirect: number): void {

@@ -24,7 +24,7 @@ export const readLeaseMutants: Mutants = {
     class extends ReadLeases {
       override pushed(connection: number, key: string | undefined, number: number, nowMs: number) {
         if (key !== undefined) pushedMs.set(key, nowMs);
-        super.pushed(connection, key, number, nowMs);
+        return super.pushed(connection, key, number, nowMs);
       }
 
       override waitFor(keys: Iterable<string> | undefined, nowMs: number) {

@@ -32,7 +32,7 @@ const MAX_ERROR_BYTES = 1_024;
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
 export const leaseHandlers = {
-  /** LEASE.GET key [NOLEASE | COPY | EARLY | WRITE] [WAIT ms] [LEASE ms] [SHARE ms] [NESTED] [QUIET] */
+  /** LEASE.GET key [NOLEASE | COPY | EARLY | WRITE] [WAIT ms] [LEASE ms] [SHARE ms] [NESTED] [QUIET] [KEEP] */
   'lease.get'(session, request) {
     if (!parseGetOptions(session, request)) return;
     if (request.lengths[1] > MAX_KEY_BYTES) return session.out.error(errors.keyTooLong);
@@ -42,13 +42,15 @@ export const leaseHandlers = {
     else if (options.waitMs > 0 && !session.inExec) askAndWait(session, request, options.waitMs);
     else {
       const answer = ask(session, request, session.protocol === 3);
+      // Only a value is tracked. Otherwise, a fill would have to wait for everybody who is waiting for it.
+      if (options.keeps && answer?.status === 'hit') session.node.tracking.keep(session);
       replyAnswer(session, answer, options);
       // A hit takes no memory.
       if (answer?.status === 'hit') return;
     }
     session.node.accountExternalBytes();
   },
-  /** LEASE.FILL key token value [PX ms] [FRESH ms] [LOAD ms] [ABSENT] [TAGS count tag [tag ...]] [IFSAME] */
+  /** LEASE.FILL key token value [PX ms] [FRESH ms] [LOAD ms] [ABSENT] [TAGS count tag [tag ...]] [IFSAME] [KEEP] */
   'lease.fill'(session, request) {
     if (!parseFillOptions(session, request)) return;
     const { node, out } = session;
@@ -65,6 +67,7 @@ export const leaseHandlers = {
       : table.fill(session.db, block, starts[1], lengths[1], token, what, node.clock.monotonicMs());
     if (outcome === 'accepted') {
       node.stats.leaseFills++;
+      if (fill.keeps) node.tracking.keep(session);
       changed(session, request, 1);
       if (isNew) notify(session, request, 1, 'new');
       notify(session, request, 1, 'set');
@@ -180,6 +183,7 @@ const options = {
   isNested: false,
   /** True if the read is not a lookup of the application, so that it counts neither as a hit nor as a miss. */
   isQuiet: false,
+  keeps: false,
   waitMs: 0,
   leaseMs: DEFAULT_LEASE_MS,
   shareMs: undefined as number | undefined,
@@ -193,12 +197,17 @@ function parseGetOptions(session: CommandSession, request: Request): boolean {
   options.writes = false;
   options.isNested = false;
   options.isQuiet = false;
+  options.keeps = false;
   options.waitMs = 0;
   options.leaseMs = DEFAULT_LEASE_MS;
   options.shareMs = undefined;
   let modes = 0;
   for (let i = 2; i < request.count; i++) {
     const hasValue = i + 1 < request.count;
+    if (request.is(i, 'KEEP')) {
+      options.keeps = true;
+      continue;
+    }
     if (request.is(i, 'NOLEASE')) options.lookOnly = true;
     else if (request.is(i, 'COPY')) options.lookOnly = options.isOfCopy = true;
     // An early refresh follows a hit, which has been counted.
@@ -227,7 +236,7 @@ function parseGetOptions(session: CommandSession, request: Request): boolean {
     } else modes = 2;
     modes++;
   }
-  if (modes <= 1) return true;
+  if (modes <= 1 && !(options.keeps && (options.waitMs > 0 || options.writes))) return true;
   session.out.error(errors.syntax);
   return false;
 }
@@ -431,8 +440,11 @@ const fillDefaults = {
   isAbsent: false,
   tags: undefined,
   isIfSame: false,
+  keeps: false,
 };
-const fill: Mutable<Omit<Loaded, 'value' | 'at' | 'length'>> & { isIfSame: boolean } = { ...fillDefaults };
+const fill: Mutable<Omit<Loaded, 'value' | 'at' | 'length'>> & { isIfSame: boolean; keeps: boolean } = {
+  ...fillDefaults,
+};
 
 function parseFillOptions(session: CommandSession, request: Request): boolean {
   Object.assign(fill, fillDefaults);
@@ -440,6 +452,10 @@ function parseFillOptions(session: CommandSession, request: Request): boolean {
   for (let i = 4; i < request.count; i++) {
     if (request.is(i, 'ABSENT')) {
       fill.isAbsent = true;
+      continue;
+    }
+    if (request.is(i, 'KEEP')) {
+      fill.keeps = true;
       continue;
     }
     if (request.is(i, 'IFSAME') && storesWithoutLease(request)) {

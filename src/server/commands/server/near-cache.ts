@@ -1,7 +1,9 @@
 /** Commands for clients with a near cache: docs/reference/protocol.md. */
+import { READ_LEASE_MS } from '../../../base/index.js';
 import type { CommandName, Request } from '../../../resp/index.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { integerArgument } from '../arguments.js';
+import { msArgument } from '../data/leases.js';
 import { findKey } from '../data/values.js';
 import { errors, fail } from '../errors.js';
 
@@ -11,21 +13,27 @@ const NOT_TRACKING =
 const MAX_REPORTED_HITS = 2 ** 30;
 
 export const nearCacheHandlers = {
-  /** LEASE.PUSHES [<read | NOLEASE> [key near-hits ...]] */
+  /** LEASE.PUSHES [<read [milliseconds] | NOLEASE> [key near-hits ...]] */
   'lease.pushes'(session, request) {
     const { out, node, invalidations } = session;
     // Without the write lease, or once this node has stopped, another node may change what was read here.
-    let isGranted = node.gate?.member.holdsLease() !== false && !node.sessions.lingers;
-    if (request.count > 1 && request.count % 2 !== 0) return out.error(errors.syntax);
-    if (request.count > 1 && request.is(1, 'NOLEASE')) {
-      if (!addNearHits(session, request)) return;
-    } else if (request.count > 1) {
-      const read = pushesArgument(session, request);
-      if (read === undefined || !addNearHits(session, request)) return;
-      isGranted = node.tracking.confirm(session, read, isGranted);
+    const isCurrent = node.gate?.member.holdsLease() !== false && !node.sessions.lingers;
+    const hasLength = request.count > 1 && request.count % 2 !== 0;
+    if (request.count === 1 || request.is(1, 'NOLEASE')) {
+      if (hasLength) return out.error(errors.syntax);
+      if (!addNearHits(session, request, 2)) return;
+      return isCurrent ? out.integer(invalidations) : out.nil();
     }
-    if (isGranted) out.integer(invalidations);
-    else out.nil();
+    const read = pushesArgument(session, request);
+    if (read === undefined) return;
+    const wantedMs = hasLength ? msArgument(session, request, 2, 0, READ_LEASE_MS) : READ_LEASE_MS;
+    if (wantedMs === undefined || !addNearHits(session, request, hasLength ? 3 : 2)) return;
+    const leaseMs = node.tracking.confirm(session, read, isCurrent ? wantedMs : 0, hasLength);
+    if (!hasLength) return leaseMs > 0 ? out.integer(invalidations) : out.nil();
+    if (!isCurrent) return out.nil();
+    out.array(2);
+    out.integer(invalidations);
+    out.integer(leaseMs);
   },
 
   'lease.acks'(session, request) {
@@ -57,8 +65,8 @@ function pushesArgument(session: CommandSession, request: Request): number | und
 }
 
 /** A negative number stands for hits that the client has not counted by key. Returns false after an error. */
-function addNearHits(session: CommandSession, request: Request): boolean {
-  for (let i = 2; i < request.count; i += 2) {
+function addNearHits(session: CommandSession, request: Request, first: number): boolean {
+  for (let i = first; i < request.count; i += 2) {
     const hits = integerArgument(session, request, i + 1);
     if (hits === undefined) return false;
     const count = Math.min(Math.abs(hits), MAX_REPORTED_HITS);

@@ -6,7 +6,7 @@
  * - a new epoch tells everybody that everything has changed
  */
 
-import { Random } from '#layers/base';
+import { Random, READ_LEASE_MS } from '#layers/base';
 import { ReadLeases } from '#layers/cluster';
 import type { NodeId } from '#layers/topology';
 import type { HostClocks } from '../../program.js';
@@ -104,7 +104,7 @@ export class NodeTracking {
 
   /** Returns the count for the answer to a heartbeat. */
   heartbeat(id: number, pushes: number, isGranted: boolean, { clocks }: TrackingStep): number | undefined {
-    this.#leases.heartbeat(id, pushes, isGranted, this.now(clocks));
+    this.#leases.heartbeat(id, pushes, isGranted ? READ_LEASE_MS : 0, this.now(clocks));
     return isGranted ? this.#byId.get(id)?.pushes : undefined;
   }
 
