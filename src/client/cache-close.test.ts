@@ -1,6 +1,7 @@
 /**
  * Tests the work that continues in the background after a call has returned, and what `close` and `settled` do with it.
  */
+
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
 import {
@@ -9,6 +10,7 @@ import {
   type EngineListener,
   type EngineOptions,
   returnAnswer,
+  silentListener,
 } from '../engines/drivers/engine.js';
 import { MemoryDriver } from '../engines/drivers/memory/memory-driver.js';
 import { ClientError } from '../engines/errors/errors.js';
@@ -192,15 +194,10 @@ test('a process that is frozen during an early refresh delays other processes on
   const cache = world.cache({ jitter: 0 });
   await read(world, cache.set('k', 'old', { ttl: '10s' }), 9_900);
   // This simulates a process that takes the load lease, and then neither fills the key nor renews the lease.
-  const ignore = (): void => {};
   const host = {
-    onLoadFinished: ignore,
-    onInvalidated: ignore,
-    onUntrusted: ignore,
-    onTrusted: ignore,
-    onReachability: ignore,
+    ...silentListener,
   };
-  const options = { serializer: jsonSerializer, leaseMs: 60_000, near: { kind: 'off' } as const };
+  const options = { serializer: jsonSerializer, leaseMs: 60_000 };
   const frozen = new MemoryDriver(world.memory, options, { ...host, stamp: () => 0 });
   assert.equal((await frozen.read('k', 'early', 200, returnAnswer)).status, 'refresh');
   await world.pass(105);

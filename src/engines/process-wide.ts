@@ -9,7 +9,7 @@
 import { LIBRARY_VERSION } from './connection/library-version.js';
 
 /** Raise this if you change the shape of shared state, because several builds have the same version. */
-const REVISION = 4;
+const REVISION = 5;
 
 /** Returns a symbol that is the same in all instances. */
 export function processWideSymbol(name: string): symbol {

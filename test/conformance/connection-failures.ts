@@ -1,5 +1,7 @@
 /** Tests missed deadlines, broken connections and closing. */
+
 import assert from 'node:assert/strict';
+import { ALL_VALUES } from '#src/engines/changes/interest.testkit.js';
 import { returnAnswer } from '#src/engines/drivers/engine.js';
 import type { Cases } from './conformance.js';
 import { failsWith, payload } from './world.js';
@@ -62,7 +64,7 @@ export const connectionFailures: Cases = {
   async 'a lost connection is reopened, and calls are rejected immediately in the meantime'(stage) {
     const { network } = stage.world;
     if (network === undefined) return;
-    const a = await stage.client({ near: { kind: 'all' } });
+    const a = await stage.client({ near: ALL_VALUES });
     const key = stage.key();
     await a.put(key, 1);
     await a.hit(key);
@@ -104,7 +106,7 @@ export const connectionFailures: Cases = {
   },
 
   async 'after `close` every call is rejected, and nothing is reported'(stage) {
-    const [a, b] = await stage.clients(2, { near: { kind: 'all' } });
+    const [a, b] = await stage.clients(2, { near: ALL_VALUES });
     const key = stage.key();
     await a.put(key, 1);
     await a.hit(key);

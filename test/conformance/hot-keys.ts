@@ -1,5 +1,7 @@
 /** In the near cache's mode 'hot', an engine need not track other keys, provided that it marks their answers as untracked. */
+
 import assert from 'node:assert/strict';
+import { ALL_VALUES } from '#src/engines/changes/interest.testkit.js';
 import type { Cases } from './conformance.js';
 
 const UNTRACKED = -1;
@@ -10,7 +12,8 @@ export const hotKeys: Cases = {
   ) {
     const other = await stage.client();
     const hot = new Set<string>();
-    const client = await stage.client({ near: { kind: 'hot', isHot: (key) => hot.has(key) } });
+    const isHot = (key: string): boolean => hot.has(key);
+    const client = await stage.client({ near: { ...ALL_VALUES, wants: isHot, insistsOn: isHot } });
     const keys = Array.from({ length: 20 }, (_, i) => stage.key(String(i)));
     for (const [i, key] of keys.entries()) {
       await other.put(key, i);

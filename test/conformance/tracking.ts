@@ -2,7 +2,9 @@
  * Tests what the near cache relies on: after a read, every change by another client is reported, and notifications keep
  * their order relative to the answers.
  */
+
 import assert from 'node:assert/strict';
+import { ALL_VALUES } from '#src/engines/changes/interest.testkit.js';
 import type { Answer } from '#src/engines/drivers/answer.js';
 import { eventually } from '../harness/eventually.js';
 import type { Cases } from './conformance.js';
@@ -38,7 +40,7 @@ const ways: Readonly<Record<string, Change>> = {
 
 export const tracking: Cases = {
   async 'every change by another client is reported, after a read and after a fill'(stage) {
-    const [a, b] = await stage.clients(2, { near: { kind: 'all' } });
+    const [a, b] = await stage.clients(2, { near: ALL_VALUES });
     for (const [way, learn] of Object.entries(ways)) {
       for (const [name, change] of Object.entries(changes)) {
         if (name.includes('others') && stage.world.plain === undefined) continue;
@@ -59,7 +61,7 @@ export const tracking: Cases = {
   async 'a flush is reported'(stage) {
     const { plain } = stage.world;
     if (plain === undefined) return;
-    const a = await stage.client({ near: { kind: 'all' } });
+    const a = await stage.client({ near: ALL_VALUES });
     const key = stage.key();
     await a.put(key, 'old');
     await a.hit(key);
@@ -82,7 +84,7 @@ export const tracking: Cases = {
 
   /** This ensures that a near cache never keeps a stale value, as long as it drops reported keys and checks stamps. */
   async 'every stale answer is followed by an invalidation, even with many concurrent changes'(stage) {
-    const [reader, writer] = await stage.clients(2, { near: { kind: 'all' } });
+    const [reader, writer] = await stage.clients(2, { near: ALL_VALUES });
     const key = stage.key();
     let written = 0;
     let kept = 0;
@@ -110,7 +112,7 @@ export const tracking: Cases = {
   },
 
   async 'a change of a tag is reported for the values that were read'(stage) {
-    const [client, other] = [await stage.client({ near: { kind: 'all' } }), await stage.client()];
+    const [client, other] = [await stage.client({ near: ALL_VALUES }), await stage.client()];
     const [key, tag] = [stage.key(), newTag()];
     await other.put(key, 1, { tags: [tag] });
     assert.equal(await client.hit(key), 1);

@@ -1,5 +1,7 @@
 /** Tests all kinds of values and keys, including those written by other programs. */
+
 import assert from 'node:assert/strict';
+import { ALL_VALUES } from '#src/engines/changes/interest.testkit.js';
 import type { Cases } from './conformance.js';
 import { payload } from './world.js';
 
@@ -89,7 +91,7 @@ export const values: Cases = {
   },
 
   async 'a key can be any string, even an empty one'(stage) {
-    const [a, b] = await stage.clients(2, { near: { kind: 'all' } });
+    const [a, b] = await stage.clients(2, { near: ALL_VALUES });
     const names = [
       'ä\u{1f426}',
       'a b',

@@ -8,8 +8,10 @@
  * A wait ends as soon as its condition is true, or fails after a minute. To let leases and TTLs expire, the world
  * advances the server's clock. Only if that is impossible does it really wait.
  */
+
 import assert from 'node:assert/strict';
 import { ClientError, jsonSerializer } from '#layers/client';
+import { NO_USAGE, type Usage } from '#src/engines/changes/change-stream.js';
 import type { Answer } from '#src/engines/drivers/answer.js';
 import {
   type Engine,
@@ -72,10 +74,15 @@ export class EngineClient implements EngineListener {
     const all = {
       serializer: jsonSerializer,
       leaseMs: LONG_LEASE_MS,
-      near: { kind: 'off' } as const,
       ...options,
     };
     this.engine = connect(all, this);
+  }
+
+  onUntracked(): void {}
+
+  takeUsage(): Usage {
+    return NO_USAGE;
   }
 
   read(key: string, mode: ReadMode = 'lease'): Promise<Answer> {
@@ -189,7 +196,7 @@ export class Stage {
   }
 
   async client(options: Partial<EngineOptions> = {}): Promise<EngineClient> {
-    const wanted = this.traits.tracks ? options : { ...options, near: { kind: 'off' } as const };
+    const wanted = this.traits.tracks ? options : { ...options };
     const client = new EngineClient((all, host) => this.world.connect(all, host), wanted);
     this.#clients.push(client);
     await client.engine.ready();

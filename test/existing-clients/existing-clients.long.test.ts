@@ -1,4 +1,5 @@
 /** Caches over a client that the application has already. clusters-and-sentinels.full.test.ts has further kinds. */
+
 import assert from 'node:assert/strict';
 import { Cluster, Redis } from 'ioredis';
 import { createClient, createClientPool, createCluster, createSentinel } from 'redis';
@@ -11,7 +12,8 @@ import {
   jsonSerializer,
   type NodeRedisClient,
 } from '#layers/client';
-import { type Engine, returnAnswer } from '#src/engines/drivers/engine.js';
+import { ALL_VALUES } from '#src/engines/changes/interest.testkit.js';
+import { type Engine, returnAnswer, silentListener } from '#src/engines/drivers/engine.js';
 import { createExistingClientEngine } from '#src/engines/routing/existing-clients/create-engine.js';
 import { ioredisLibrary, nodeRedisLibrary } from '../conformance/existing-clients.js';
 import { existingClients, startRedisWorld } from '../conformance/redis-world.js';
@@ -21,14 +23,10 @@ import { missingRedis, startNuthatch, startRedis, type TestServer } from '../har
 import { skipFor } from '../harness/skip.js';
 
 const skip = missingRedis();
-const options = { serializer: jsonSerializer, leaseMs: 5_000, near: { kind: 'off' } as const };
+const options = { serializer: jsonSerializer, leaseMs: 5_000 };
 const host = {
-  onLoadFinished() {},
-  onInvalidated() {},
-  onUntrusted() {},
-  onTrusted() {},
+  ...silentListener,
   stamp: () => 0,
-  onReachability() {},
 };
 const DEADLINE = '10s';
 
@@ -337,7 +335,7 @@ describe('client objects that the application passes', skipFor(skip), () => {
       const make = (): Engine =>
         createExistingClientEngine(
           client as ExistingClient,
-          { ...options, near: { kind: tracks ? 'all' : 'off' } },
+          { ...options, near: tracks ? ALL_VALUES : undefined },
           host,
         );
       assert.throws(make, (error: unknown) => {

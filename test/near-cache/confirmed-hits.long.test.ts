@@ -99,7 +99,7 @@ describeOn(['nuthatch', 'redis-server', 'valkey-server'], (port, program) => {
       // On Redis and Valkey, tracking begins a moment after `ready()`. The working set does not see earlier reads at all.
       await eventually(async () => {
         await cache.get('k');
-        return internalsOf(cache).core.near?.workingSet?.isKeeping === true;
+        return internalsOf(cache).core.near?.policy.countRead('k') === true;
       }, 'a read has started the probe');
       await keep(cache, 'later');
       await other.set('k', 2);

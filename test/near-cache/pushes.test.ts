@@ -1,10 +1,12 @@
 /** A node and its client count the same number of invalidations, whatever is read and written. */
+
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
 import { jsonSerializer } from '#layers/client';
+import { ALL_VALUES } from '#src/engines/changes/interest.testkit.js';
 import { Connection } from '#src/engines/connection/connection.js';
 import { utf8Text } from '#src/engines/connection/string-decoders.js';
-import { returnAnswer } from '#src/engines/drivers/engine.js';
+import { returnAnswer, silentListener } from '#src/engines/drivers/engine.js';
 import { NuthatchDriver } from '#src/engines/drivers/nuthatch/nuthatch-driver.js';
 import type { Timer, TimeSource } from '#src/engines/time/time-source.js';
 import { eventually } from '../harness/eventually.js';
@@ -43,14 +45,13 @@ test('the client notices that it has received all invalidations, under load', as
   const time = new TestTime();
   const told = { invalidated: 0, untrusted: 0, trusted: 0 };
   const host = {
-    onLoadFinished() {},
+    ...silentListener,
     onInvalidated: () => void told.invalidated++,
     onUntrusted: () => void told.untrusted++,
     onTrusted: () => void told.trusted++,
     stamp: () => 0,
-    onReachability() {},
   };
-  const options = { serializer: jsonSerializer, leaseMs: 5_000, near: { kind: 'all' } as const };
+  const options = { serializer: jsonSerializer, leaseMs: 5_000, near: ALL_VALUES };
   const engine = new NuthatchDriver({ port: node.port, time }, options, host);
   const other = new Connection({ port: node.port, deadlineMs: DEADLINE_MS });
   try {

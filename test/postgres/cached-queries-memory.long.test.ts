@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, test, vi } from 'vitest';
 import { CacheMemory, createCache } from '#layers/client';
-import { processBudget } from '#src/client/near/working-set.js';
+import { processBudget } from '#src/client/near/table/process-budget.js';
 import { shortLivedTag } from '#src/engines/index.js';
 import { Channel } from '#src/postgres/channel/channel.js';
 import { HELD_MS } from '#src/postgres/channel/deliveries.pure.js';
@@ -427,7 +427,7 @@ describe('the channel of cached queries', skipFor(missingPostgres), () => {
       zone = 'CET';
       assert.equal((await s.pool.query(config)).rows[0].name, 'x CET');
       for (let length = 900_000; length < 900_025; length++) await keep(s.followed, s.pool, text, length);
-      const bytes = [...processBudget.members].reduce((sum, member) => sum + member.bytes, 0);
+      const bytes = processBudget.bytes;
       assert.ok(bytes > processBudget.maxBytes / 2 && bytes <= processBudget.maxBytes, `${bytes} bytes`);
     },
   );

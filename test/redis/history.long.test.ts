@@ -370,7 +370,7 @@ for (const program of ['valkey-server', 'redis-server']) {
       await store(restricted, 'other', 1);
       assert.equal(await restricted.get('other'), 1);
 
-      const options = { serializer: jsonSerializer, leaseMs: 1_000, near: { kind: 'off' } } as const;
+      const options = { serializer: jsonSerializer, leaseMs: 1_000 } as const;
       for (const keepAfterFailover of [true, false]) {
         const engine = ownConnections().connect(
           server.port,

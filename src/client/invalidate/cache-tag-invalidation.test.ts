@@ -15,7 +15,7 @@ const noAnswer = new ClientError('DEADLINE', 'no answer');
 class TaggedWorld extends CacheWorld {
   readonly #engine = new MemoryDriver(
     this.memory,
-    { serializer: jsonSerializer, leaseMs: 3_000, near: { kind: 'off' } },
+    { serializer: jsonSerializer, leaseMs: 3_000 },
     new Proxy({}, { get: () => () => 0 }) as EngineListener,
   );
 

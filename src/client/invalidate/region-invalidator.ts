@@ -106,7 +106,6 @@ export class Region {
     const engineOptions = {
       serializer: jsonSerializer,
       leaseMs: behaviorDefaults.leaseMs,
-      near: { kind: 'off' } as const,
       barriers,
       marks,
     };

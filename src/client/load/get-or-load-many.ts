@@ -6,7 +6,7 @@
 
 import { KeysFailed } from '../batch/keys-failed.js';
 import { keyAsString, uncheckedNameOf } from '../keys/key-names.js';
-import type { NearValues } from '../near/near-values.js';
+import type { LocalValues } from '../near/local-values.js';
 import type { Outcome } from '../observe/outcomes.js';
 import { throwIfAborted } from './abort-callers.js';
 import type { GetOrLoad } from './get-or-load.js';
@@ -26,7 +26,7 @@ const AT_SERVER = Symbol('at the server');
 const atServer = Promise.resolve(AT_SERVER);
 
 interface Readers {
-  readonly near: NearValues | undefined;
+  readonly near: LocalValues | undefined;
   readonly getOrLoad: GetOrLoad;
 }
 

@@ -283,7 +283,9 @@ export class GetOrLoad {
     const { options } = load.request;
     reporter.counts.hits++;
     if (load.isNested) load.lineage = lineageOfHit(hit);
-    else local.offerHit(load.key, stored, hit, sentMs, options);
+    // A read inside a loader has to reach the server, even if the near cache could serve it.
+    else if (local.offerHit(load.key, stored, hit, sentMs, options))
+      for (const caller of load.callers) caller.isFirst ||= !isNested(caller);
     const isDue = options.earlyRefresh && refreshesEarly(hit.ms, hit.loadMs, random);
     if (isDue) this.earlyRefreshes.start(load, stored, hit.ms);
     this.results.resolve(load, ending, stored, isDue ? 'shared' : 'exclusive');

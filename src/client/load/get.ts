@@ -8,7 +8,7 @@ import { type Answer, type HitAnswer, UNTRACKED, warnOnce } from '../../engines/
 import type { BatchWindows, StartedCall } from '../batch/batch-windows.js';
 import { type Dispatcher, KeyRead } from '../dispatch/key-order-dispatcher.js';
 import { checkKey } from '../keys/key-names.js';
-import { NOT_KEPT } from '../near/working-set.js';
+import { NOT_KEPT } from '../near/local-values.js';
 import type { OutcomeListener } from '../observe/outcomes.js';
 import type { Reporter } from '../observe/reporter.js';
 import type { ResolvedLoadOptions } from '../options/call-options.js';

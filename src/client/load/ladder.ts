@@ -2,9 +2,9 @@
  * The way from the near cache to the server, which `getOrLoad`, `get`, `has`, `getOrTicket` and their batches all take. A read
  * ends at the first rung that applies:
  *
- *   lookUp    1. The near cache has the value.    The read returns it, without a round trip.
+ *   lookUp    1. The near cache may serve it.     The read returns the value, without a round trip.
  *   descend   2. A loader has made the read.      It waits for the barriers and its mark, and goes to the server (nested-reads.ts).
- *             3. The working set has the key.     It waits for a confirmation (near/working-set.ts), and then ends in one of
+ *             3. The near cache has the key.      It waits for a confirmation (near/local-values.ts), and then ends in one of
  *                                                 the three ways that `#afterConfirmation` lists.
  *             4. Otherwise                        It goes to the server.
  *
@@ -18,9 +18,8 @@ import type { Confirmation, KeyMarks } from '../../engines/index.js';
 import type { CacheCore } from '../cache-core.js';
 import { checkedNameOf, escapeName } from '../keys/key-names.js';
 import { currentPermit, runningLoaders } from '../limit/load-permit.js';
+import { type LocalValues, NOT_KEPT } from '../near/local-values.js';
 import type { NearReader } from '../near/near-facts.js';
-import type { NearValues } from '../near/near-values.js';
-import { NOT_KEPT, type WorkingSet } from '../near/working-set.js';
 import type { OutcomeListener } from '../observe/outcomes.js';
 import type { ReadOptions, ResolvedLoadOptions } from '../options/call-options.js';
 import { throwIfAborted } from './abort-callers.js';
@@ -57,7 +56,7 @@ export class Ladder {
   /** See `ReadKeys`. */
   readonly marks: KeyMarks | undefined;
   readonly #core: CacheCore;
-  readonly #near: NearValues | undefined;
+  readonly #near: LocalValues | undefined;
   /** The default options of the cache or part. */
   readonly #defaults: ResolvedLoadOptions;
 
@@ -68,7 +67,7 @@ export class Ladder {
     this.#defaults = defaults;
   }
 
-  /** Rung 1. After a hit, `NearValues.isRefreshDue` is valid only until the next lookup. */
+  /** Rung 1. After a hit, `LocalValues.isRefreshDue` is valid only until the next lookup. */
   lookUp(name: string, reader: NearReader, options: ReadOptions | undefined): Promise<unknown> | undefined {
     if (options !== undefined && needsServer(options)) return undefined;
     if (runningLoaders.count !== 0 && this.outerLoadOf(name) !== undefined) return undefined;
@@ -123,7 +122,7 @@ export class Ladder {
   }
 
   /**
-   * The working set has only valid names. Except for `sendAhead`, the rest of the read runs in the async context of its call.
+   * The near cache has only valid names. Except for `sendAhead`, the rest of the read runs in the async context of its call.
    *
    *   this process has begun to write the key           `sendAhead` has read the key before that write.
    *   the entry is gone, or the confirmation failed     The read goes to the server.
@@ -134,21 +133,21 @@ export class Ladder {
     kind: ReadKind<I, R>,
     read: Read<I>,
   ): Promise<R> {
-    const workingSet = this.#near?.workingSet as WorkingSet;
+    const near = this.#near as LocalValues;
     const { name, key, report } = read;
     const options = (read.options = snapshotOf(read.options));
-    const waiting = workingSet.waiting.add(name, () => this.#sendAhead(kind, read));
+    const waiting = near.waiting.add(name, () => this.#sendAhead(kind, read));
     return confirmation.then((outcome) => {
-      workingSet.waiting.finish(waiting);
+      near.waiting.finish(waiting);
       if (waiting.result !== undefined)
         return waiting.result.then((result) => {
           throwIfAborted(options?.signal);
           return result === NOT_KEPT ? kind.fromServer(name, read) : result;
         });
       throwIfAborted(options?.signal);
-      const value = workingSet.take(name, outcome, kind.reader, this.#defaults.schema);
+      const value = near.take(name, outcome, kind.reader, this.#defaults.schema);
       if (value === NOT_KEPT) return kind.fromServer(name, read, outcome.leftMs);
-      this.countHit(name, key, report, options, workingSet.isRefreshDue);
+      this.countHit(name, key, report, options, near.isRefreshDue);
       return resultOf(kind, value);
     });
   }

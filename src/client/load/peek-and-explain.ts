@@ -14,7 +14,7 @@ import {
 } from '../../engines/index.js';
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
 import { highestAgeMs } from '../freshness/early-refresh.pure.js';
-import type { NearValues } from '../near/near-values.js';
+import type { LocalValues } from '../near/local-values.js';
 import type { Reporter } from '../observe/reporter.js';
 import type { ResolvedLoadOptions } from '../options/call-options.js';
 import type { Schema } from '../values/schema.js';
@@ -105,7 +105,7 @@ export interface Explanation {
 
 export interface InspectorOptions {
   readonly dispatcher: Dispatcher;
-  readonly near: NearValues | undefined;
+  readonly near: LocalValues | undefined;
   readonly invalidator: { isPending(name: string): boolean };
   readonly codec: ValueCodec;
   readonly reporter: Reporter;

@@ -21,7 +21,7 @@ import { ownText } from '../../base/index.js';
 import type { CacheCore } from '../cache-core.js';
 import { checkKey, type Key, keyAsString, nameOf, uncheckedNameOf, validNames } from '../keys/key-names.js';
 import { currentPermit, openContexts } from '../limit/load-permit.js';
-import type { NearValues } from '../near/near-values.js';
+import type { LocalValues } from '../near/local-values.js';
 import { bothListeners, inCallerContext, type OutcomeListener } from '../observe/outcomes.js';
 import { NO_TRACING, type TracedRead, type Tracing } from '../observe/tracing.js';
 import {
@@ -73,7 +73,7 @@ const noKeys = (): ReadKeys => ({ marks: undefined, names: [] });
 
 export class Reader {
   readonly #core: CacheCore;
-  readonly #near: NearValues | undefined;
+  readonly #near: LocalValues | undefined;
   readonly #ladder: Ladder;
   /** False for a part with a name or a schema. */
   readonly #isPlain: boolean;

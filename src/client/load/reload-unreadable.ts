@@ -25,7 +25,7 @@
 
 import { type Answer, isNested, pause, type ReadMode, type TimeSource } from '../../engines/index.js';
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
-import type { NearValues } from '../near/near-values.js';
+import type { LocalValues } from '../near/local-values.js';
 import type { Schema } from '../values/schema.js';
 import { readAnswer, type ValueCodec } from '../values/stored-value.js';
 import { noteUnreadable, otherVersionOf } from '../values/unreadable-reports.js';
@@ -39,7 +39,7 @@ const MAX_REPLACED = 10_000;
 
 interface UnreadableValuesOptions {
   readonly dispatcher: Dispatcher;
-  readonly near: NearValues | undefined;
+  readonly near: LocalValues | undefined;
   readonly waiters: LoadWaiters;
   readonly codec: ValueCodec;
   readonly time: TimeSource;

@@ -73,7 +73,7 @@ test('readers may modify the values that they receive', async () => {
 test('a value that is too large for the near cache is not offered to it again until it is smaller', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ near: 'hot' });
-  const isKept = (): boolean => world.options[0].near.isHot?.('k') === true;
+  const isKept = (): boolean => world.options[0].near?.insistsOn('k') === true;
   await read(world, cache.set('k', 'x'.repeat(2 ** 20)), 0);
   await readOften(world, cache, 'k');
   assert.deepEqual([isKept(), cache.stats().near?.refusedSizes, cache.stats().nearHits], [false, 1, 0]);
@@ -126,27 +126,14 @@ test('an early refresh replaces the value in the near cache', async () => {
   assert.equal(cache.stats().misses, 1, 'only the first read had to wait');
 });
 
-test('hot keys use the near cache by default if nodes grant read leases, and `near: false` turns this off', async () => {
+test('by default, a server that can only push its changes gets no near cache', async () => {
   const world = new CacheWorld();
-  const [byDefault, never] = [world.cache(), world.cache({ near: false })];
-  const [host] = world.hosts;
-  await read(world, byDefault.set('k', 1), 0);
-  const seen = async (cache: Cache): Promise<unknown> => {
-    await readOften(world, cache, 'k');
-    const { hot, near, nearHits } = cache.stats();
-    return [hot.length, near !== undefined, nearHits > 0];
-  };
-  assert.deepEqual(await seen(byDefault), [0, false, false]);
-  host.onTrusted(world.time.now(), 0);
-  assert.deepEqual(await seen(byDefault), [0, false, false], 'tracking without read leases is not enough');
-  host.onReadLeasesOffered?.(true, 0);
-  assert.deepEqual(await seen(byDefault), [1, true, false], 'no read lease has been granted yet');
-  host.onTrusted(world.time.now(), 0, world.time.now() + 60_000);
-  assert.deepEqual(await seen(byDefault), [1, true, true]);
-  host.onReadLeasesOffered?.(false, 0);
-  const { hot, near, nearHits } = byDefault.stats();
-  assert.deepEqual([hot, near, nearHits > 0], [[], undefined, true], 'nearHits is not reset');
-  assert.deepEqual(await seen(never), [0, false, false]);
+  const cache = world.cache();
+  await read(world, cache.set('k', 1), 0);
+  world.hosts[0].onTrusted(world.time.now(), 0);
+  await readOften(world, cache, 'k');
+  const { hot, near, nearHits } = cache.stats();
+  assert.deepEqual([hot, near, nearHits], [[], undefined, 0]);
 });
 
 /** Changes every part of a value. */

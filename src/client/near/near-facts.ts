@@ -1,8 +1,9 @@
 /** What the near cache knows about a value, and how long it keeps that value as a result. */
 import type { RandomSource } from '../../base/index.js';
+import type { HitConfirmer } from '../../engines/index.js';
 import { drawRefreshAt, refreshLeadMs } from '../freshness/early-refresh.pure.js';
 import type { Schema } from '../values/schema.js';
-import type { NearEntry } from './near-entry.pure.js';
+import type { NearEntry } from './table/near-entry.pure.js';
 
 /** The expected duration of a read from the server. */
 const READ_MS = 5;
@@ -13,6 +14,8 @@ export type NearReader = 'get' | 'getOrLoad';
 /** What the near cache needs to know about a value, apart from the value itself. */
 export interface NearFacts {
   readonly node: number;
+  /** See `Answer.confirmer`. Without it, the value can be kept only if its node is trusted on pushes alone. */
+  readonly confirmer?: HitConfirmer | undefined;
   /** The names of the value's tags, or undefined if they are unknown. */
   readonly tags?: readonly string[] | undefined;
   /** The time at which the read or the fill was sent. */

@@ -13,9 +13,9 @@
  * The `flaw` parameter makes the client break one of its rules, to show that the checks detect this.
  */
 import assert from 'node:assert/strict';
-import { MIN_NEAR_BYTES, NearCache } from './near-cache.pure.js';
-import { verifyNearCache } from './near-checks.testkit.js';
-import type { Stamp } from './near-race-guard.pure.js';
+import { MIN_NEAR_BYTES, NearCache } from './table/near-cache.pure.js';
+import { verifyNearCache } from './table/near-checks.testkit.js';
+import type { Stamp } from './table/near-race-guard.pure.js';
 
 export type Flaw = 'none' | 'stamp drawn when decoded' | 'cut not reported' | 'flush of a node ignored';
 

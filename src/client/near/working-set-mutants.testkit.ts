@@ -1,22 +1,23 @@
 /**
- * Each mutant disables one rule of confirmed hits (working-set.ts and drivers/hit-confirmer.ts). A test that still passes with
+ * Each mutant disables one rule of confirmed hits (local-values.ts and changes/hit-confirmer.ts). A test that still passes with
  * the mutant does not protect the rule.
  */
 import { AsyncResource } from 'node:async_hooks';
-import { type Confirmation, HitConfirmer } from '../../engines/drivers/hit-confirmer.js';
+import { type Confirmation, HitConfirmer } from '../../engines/changes/hit-confirmer.js';
 import { PushProbe } from '../../engines/drivers/redis/push-probe.js';
 import { LoadBatch } from '../load/load-batch.js';
 import { LocalState } from '../load/local-state.js';
 import { Reader } from '../load/reader.js';
 import { type Mutant, override } from '../mutant.testkit.js';
+import { LocalValues } from './local-values.js';
+import { NearCache } from './table/near-cache.pure.js';
 import { WaitingReads } from './waiting-reads.pure.js';
-import { WorkingSet } from './working-set.js';
 
 type Confirm = (key: string) => Promise<Confirmation> | undefined;
 
 const ignoresFlushes = together(
-  override(WorkingSet, 'flushNode', () => () => {}),
-  override(WorkingSet, 'invalidateAll', () => () => {}),
+  override(NearCache, 'flushNode', () => () => {}),
+  override(NearCache, 'invalidateAll', () => () => {}),
 );
 const outsideOfCalls = new AsyncResource('nuthatch.mutant');
 
@@ -46,12 +47,12 @@ export const mutants = {
   forgetsConnection: () => {
     let first: HitConfirmer | undefined;
     return override(
-      WorkingSet,
+      LocalValues,
       'enter',
       (enter) =>
-        function (this: WorkingSet, key, value, facts, stamp, by) {
-          first ??= by;
-          enter.call(this, key, value, facts, stamp, first);
+        function (this: LocalValues, key, value, facts, stamp) {
+          first ??= facts.confirmer;
+          return enter.call(this, key, value, { ...facts, confirmer: first }, stamp);
         },
     )();
   },
@@ -62,11 +63,11 @@ export const mutants = {
   ),
   ignoresFlushes,
   forgetsTags: override(
-    WorkingSet,
+    LocalValues,
     'enter',
     (enter) =>
-      function (this: WorkingSet, key, value, facts, stamp, by) {
-        enter.call(this, key, value, { ...facts, tags: [] }, stamp, by);
+      function (this: LocalValues, key, value, facts, stamp) {
+        return enter.call(this, key, value, { ...facts, tags: [] }, stamp);
       },
   ),
   /** Every hit is kept, even if the server does not track its key or its tags for this connection. */
@@ -75,11 +76,11 @@ export const mutants = {
     return together(
       override(
         HitConfirmer,
-        'wants',
-        (wants) =>
+        'prove',
+        (prove) =>
           function (this: HitConfirmer, key, deadlineMs) {
             confirmers.set(key, this);
-            return wants.call(this, key, deadlineMs);
+            return prove.call(this, key, deadlineMs);
           },
       ),
       override(
@@ -91,7 +92,7 @@ export const mutants = {
               confirmer: confirmers.get(name),
               stamp: this.near?.stamp() ?? hit.stamp,
             };
-            offerHit.call(this, name, value, { ...hit, ...tracked }, sentMs, options);
+            return offerHit.call(this, name, value, { ...hit, ...tracked }, sentMs, options);
           },
       ),
     )();

@@ -1,11 +1,11 @@
 /** Lets tests use the working set without first sending thousands of reads. */
 import { type Cache, internalsOf } from '../cache.js';
 import { override } from '../mutant.testkit.js';
-import { Admission } from './admission.pure.js';
+import { Admission } from './policy/admission.pure.js';
 
 /**
- * Makes every default near cache in the process want all values from its first read on. A connection still has to pass its
- * probe first, so the first value that it reads is not kept.
+ * Makes every default near cache in the process want all values from its first read on. A connection to Redis still has to
+ * pass its probe first, so the first value that it reads is not kept.
  */
 export const keepEverything = override(
   Admission,
@@ -19,5 +19,6 @@ export const keepEverything = override(
 
 /** Returns the number of reads that the working set of a cache has served. */
 export function confirmedHitsOf(cache: Cache): number {
-  return internalsOf(cache).core.near?.workingSet?.stats()?.hits ?? 0;
+  const { near } = internalsOf(cache).core;
+  return near === undefined || near.interest.trustsPushes ? 0 : near.hits;
 }

@@ -325,7 +325,6 @@ test('until a node has sent the topology, calls are rejected, and ready() waits'
   const options = {
     serializer: jsonSerializer,
     leaseMs: 5_000,
-    near: { kind: 'off' } as const,
     reads: 'primary' as const,
   };
   const random = new Random(1);

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises';
 import { Random } from '../../base/index.js';
+import { ALL_VALUES } from '../../engines/changes/interest.testkit.js';
 import { ManualTime } from '../../engines/connection/fake-server.testkit.js';
 import type { Answer } from '../../engines/drivers/answer.js';
 import { type ReadMode, returnAnswer } from '../../engines/drivers/engine.js';
@@ -81,7 +82,7 @@ export async function withCluster(
   const options = {
     serializer: jsonSerializer,
     leaseMs: 5_000,
-    near: { kind: tracks ? 'all' : 'off' } as const,
+    near: tracks ? ALL_VALUES : undefined,
     pendingTags,
   };
   const seeds = cluster.nodes.map(({ port }) => ({ port, time, random: new Random(1) }));

@@ -73,7 +73,7 @@ test('the first reads of a process wait until the kind of the servers is known',
   cluster.agree(cluster.first());
   for (const node of cluster.nodes) node.answer = () => HIT;
   const time = new ManualTime();
-  const options = { serializer: jsonSerializer, leaseMs: 5_000, near: { kind: 'off' } as const };
+  const options = { serializer: jsonSerializer, leaseMs: 5_000 };
   const random = new Random(1);
   const server = { port: cluster.nodes[0].port, time, random };
   const discovery = new Discovery(

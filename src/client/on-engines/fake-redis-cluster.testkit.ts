@@ -4,7 +4,9 @@
  *   believes(node, owners)       what one node tells; `agree`: all of them
  *   node.answer = ([, name]) => reply        to a script; `name` is that of its file, such as 'read'
  */
+
 import { Random } from '../../base/index.js';
+import { ALL_VALUES } from '../../engines/changes/interest.testkit.js';
 import { ManualTime } from '../../engines/connection/fake-server.testkit.js';
 import type { Answer } from '../../engines/drivers/answer.js';
 import { type ReadMode, returnAnswer } from '../../engines/drivers/engine.js';
@@ -184,7 +186,7 @@ export async function withRedisCluster(
       ...{
         serializer: jsonSerializer,
         leaseMs: 5_000,
-        near: { kind: tracks ? 'all' : 'off' } as const,
+        near: tracks ? ALL_VALUES : undefined,
         seeds,
         reads,
         time,

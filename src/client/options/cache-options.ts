@@ -8,8 +8,9 @@ import { type CacheConnection, checkObject, RESERVED, type Serializer, shown } f
 import type { BatchWindow } from '../batch/batch-windows.js';
 import { missingSeparatorIn } from '../keys/key-names.js';
 import { groupDefaults, type LoaderGroupOptions } from '../limit/loader-group.js';
-import { MIN_NEAR_BYTES } from '../near/near-cache.pure.js';
-import type { NearOptions } from '../near/near-values.js';
+import type { NearOptions } from '../near/local-values.js';
+import { MIN_NEAR_BYTES } from '../near/table/near-cache.pure.js';
+import { processBudget } from '../near/table/process-budget.js';
 import { structuredSerializer } from '../values/structured-serializer.js';
 import type { CacheRegion } from './cache-region.js';
 import {
@@ -70,7 +71,7 @@ export interface CacheBehavior extends LoadOptions {
    * - An object keeps all values that are read, up to its `maxBytes`.
    *
    * By default, the near cache keeps the values that the process reads repeatedly, as far as that cannot cause stale reads.
-   * All caches of the process share 32 MB for them, and each reader gets a clone. On Redis and Valkey, `'hot'` and an object
+   * All caches of the process share a sixteenth of the heap limit for them, at most 128 MB, and each reader gets a clone. On Redis and Valkey, `'hot'` and an object
    * can cause briefly stale reads. For the rare exceptions on Nuthatch, see docs/reference/limits.md#stale-reads.
    */
   readonly near?: false | 'hot' | NearCacheOptions;
@@ -127,8 +128,8 @@ export interface ResolvedBehavior {
   readonly batchWindow: BatchWindow;
 }
 
-/** The default of `near.ttl` on a node that grants read leases. */
-const LEASED_NEAR_TTL_MS = 3_600_000;
+/** The default of `near.ttl` for the values whose hits are leased or confirmed. */
+const PROVEN_NEAR_TTL_MS = 3_600_000;
 
 export const behaviorDefaults = Object.freeze({
   nearTtlMs: 5_000,
@@ -242,10 +243,16 @@ function resolveNear(
 ): NearOptions | undefined {
   if (near === false) return undefined;
   const { nearTtlMs } = behaviorDefaults;
-  if (near === undefined || near === 'hot') {
-    const keys = near === undefined ? 'exact' : 'hot';
-    return { maxBytes: HOT_BYTES, ttlMs: nearTtlMs, leasedTtlMs: nearTtlMs, copy: true, keys };
-  }
+  if (near === undefined)
+    return {
+      kind: 'working set',
+      maxBytes: processBudget.maxBytes,
+      ttlMs: nearTtlMs,
+      provenTtlMs: PROVEN_NEAR_TTL_MS,
+      copy: true,
+    };
+  if (near === 'hot')
+    return { kind: 'hot', maxBytes: HOT_BYTES, ttlMs: nearTtlMs, provenTtlMs: nearTtlMs, copy: true };
   if (typeof near !== 'object' || near === null) {
     problems.push(
       `near must be false, 'hot' or an object such as { maxBytes: '64mb' }, but is ${shown(near)}.`,
@@ -265,7 +272,7 @@ function resolveNear(
     near.ttl === undefined ? undefined : checkDuration('near.ttl', near.ttl, 1, MAX_TTL_MS, problems);
   // Byte arrays cannot be frozen, so each reader needs a clone if the serializer uses a binary format.
   const copy = near.copy !== false || serializer?.reads === 'bytes';
-  return { maxBytes, ttlMs: ttlMs ?? nearTtlMs, leasedTtlMs: ttlMs ?? LEASED_NEAR_TTL_MS, copy, keys: 'all' };
+  return { kind: 'all', maxBytes, ttlMs: ttlMs ?? nearTtlMs, provenTtlMs: ttlMs ?? PROVEN_NEAR_TTL_MS, copy };
 }
 
 function problemOfPrefix(prefix: unknown): string | undefined {

@@ -2,10 +2,11 @@
  * Tests values that were stored with a different serializer, as can happen after a deployment. They count as missing,
  * and only one process loads them again.
  */
+
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
 import { Block } from '../../base/index.js';
-import { type EngineListener, returnAnswer } from '../../engines/drivers/engine.js';
+import { type EngineListener, returnAnswer, silentListener } from '../../engines/drivers/engine.js';
 import { keyBlock } from '../../engines/drivers/memory/cache-memory.js';
 import { MemoryDriver } from '../../engines/drivers/memory/memory-driver.js';
 import { ClientError } from '../../engines/errors/errors.js';
@@ -43,12 +44,8 @@ const ways: Record<string, CacheBehavior> = {
 
 /** A listener that ignores everything, for an engine that does not belong to a cache. */
 const ignoringListener: EngineListener = {
-  onLoadFinished: () => {},
-  onInvalidated: () => {},
-  onUntrusted: () => {},
-  onTrusted: () => {},
+  ...silentListener,
   stamp: () => 0,
-  onReachability: () => {},
 };
 
 function plainSet({ memory }: CacheWorld, key: string, text: string): void {
@@ -208,7 +205,7 @@ test('the wait for a process that refreshes an unreadable value is limited', asy
   // Another process holds the load lease for the fresh value, as it would during an early refresh that hangs.
   const other = new MemoryDriver(
     world.memory,
-    { serializer: jsonSerializer, leaseMs: 30_000, near: { kind: 'off' } },
+    { serializer: jsonSerializer, leaseMs: 30_000 },
     ignoringListener,
   );
   assert.equal((await other.read('k', 'early', 200, returnAnswer)).status, 'refresh');

@@ -342,7 +342,7 @@ export function encodeLoaded(
   const ttlMs = Math.min(retainedMs(freshMs, options), loaded.leftMs ?? Number.POSITIVE_INFINITY);
   return {
     stored,
-    payload: { data, ttlMs, freshMs, loadMs: leadMs, isAbsent, tags: names },
+    payload: { data, ttlMs, freshMs, loadMs: leadMs, isAbsent, tags: names, isKept: false },
   };
 }
 

@@ -15,7 +15,7 @@
  * hidden class, which keeps the code that reads them monomorphic. A field that does not apply holds 0, '' or undefined,
  * and its type says so. Always create answers with the functions in this file.
  */
-import type { HitConfirmer } from './hit-confirmer.js';
+import type { HitConfirmer } from '../changes/hit-confirmer.js';
 
 export type Answer =
   | HitAnswer
@@ -141,8 +141,8 @@ interface Origin {
    */
   readonly tags: readonly string[] | undefined;
   /**
-   * This field is set for a hit that the server tracks for the working set. No read lease covers such a value, so each later
-   * use of it has to be confirmed. If the stamp is UNTRACKED, the server would track the key if it were read again at once.
+   * This field is set if the near cache wants the key's value, and the server can prove later hits on it. With a load lease, it
+   * means that the fill can be kept. If the stamp of a hit is UNTRACKED, the server would track the key if it were read again at once.
    */
   readonly confirmer: HitConfirmer | undefined;
 }
@@ -189,8 +189,9 @@ export function refreshAnswer(
   stamp: number,
   node: number,
   staleMs?: number,
+  confirmer?: HitConfirmer,
 ): RefreshAnswer {
-  return answerWith('refresh', entry, stamp, node, staleMs, { token, leaseMs });
+  return answerWith('refresh', entry, stamp, node, staleMs, { token, leaseMs, confirmer });
 }
 
 export function staleAnswer(
@@ -210,8 +211,9 @@ export function loadAnswer(
   stamp: number,
   node: number,
   staleMs?: number,
+  confirmer?: HitConfirmer,
 ): LoadAnswer {
-  return answerWith('load', undefined, stamp, node, staleMs, { token, leaseMs });
+  return answerWith('load', undefined, stamp, node, staleMs, { token, leaseMs, confirmer });
 }
 
 export function waitAnswer(
@@ -270,7 +272,7 @@ export function withTags(answer: Answer, tags: Answer['tags'], stamp: number): A
   return withOrigin(answer, stamp, answer.staleMs, tags);
 }
 
-/** The copy has no `confirmer`, because it comes from a replica or its tags were read separately. */
+/** The copy of a hit has no `confirmer`, because it comes from a replica or its tags were read separately. */
 function withOrigin(
   answer: Answer,
   stamp: number,
@@ -300,6 +302,7 @@ interface LoadFields {
   readonly leaseMs?: number;
   readonly holder?: number;
   readonly error?: string;
+  readonly confirmer?: HitConfirmer | undefined;
 }
 
 /**
@@ -332,6 +335,6 @@ function answerWith<S extends AnswerStatus>(
     node,
     staleMs,
     tags,
-    confirmer: undefined,
+    confirmer: load.confirmer,
   } as AnswerOf<S>;
 }

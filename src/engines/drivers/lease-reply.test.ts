@@ -6,7 +6,7 @@ import { READY, type Reply, ReplyReader } from '../../resp/index.js';
 import { ClientError } from '../errors/errors.js';
 import { jsonSerializer, type Serializer } from '../values/serializer.js';
 import type { Answer } from './answer.js';
-import { type EngineListener, returnAnswer } from './engine.js';
+import { type EngineListener, returnAnswer, silentListener } from './engine.js';
 import { LeaseReplyPool } from './lease-reply.js';
 
 const NODE = 3;
@@ -14,15 +14,11 @@ const NODE = 3;
 function hostWithStamps(): EngineListener {
   let stamp = 40;
   return {
-    onLoadFinished: () => {},
-    onInvalidated: () => {},
-    onUntrusted: () => {},
-    onTrusted: () => {},
+    ...silentListener,
     stamp: (node) => {
       assert.equal(node, NODE);
       return ++stamp;
     },
-    onReachability: () => {},
   };
 }
 

@@ -23,6 +23,8 @@
  */
 import { type Block, byteString, InvariantError } from '../../base/index.js';
 import { bulkBytes, type Reply } from '../../resp/index.js';
+import type { HitConfirmer } from '../changes/hit-confirmer.js';
+import type { NuthatchStream, TrackedRead } from '../changes/nuthatch-stream.js';
 import type { ConnectionCallOptions } from '../connection/connection.js';
 import type { LateAnswer } from '../connection/pending-calls.js';
 import { shortString, utf8Text } from '../connection/string-decoders.js';
@@ -40,8 +42,7 @@ import {
   staleAnswer,
   waitAnswer,
 } from './answer.js';
-import { type EngineListener, type ReadHandler, UNTRACKED } from './engine.js';
-import type { HitConfirmer } from './hit-confirmer.js';
+import type { EngineListener, ReadHandler } from './engine.js';
 
 const MAX_POOLED = 1_024;
 const SHOWN_BYTES = 32;
@@ -67,14 +68,13 @@ export class LeaseReplyPool {
     this.onLateGrant = onLateGrant;
   }
 
-  /** Returns the call options for one read. `isTracked` says whether the server will report the key's next change. */
-  next<R>(key: string, deadlineMs: number, handler: ReadHandler<R>, isTracked = true): LeaseReply<R> {
+  /** Returns the call options for one read. */
+  next<R>(key: string, deadlineMs: number, handler: ReadHandler<R>): LeaseReply<R> {
     const reply = (this.#pooled.pop() ?? new LeaseReply(this)) as LeaseReply<R>;
     reply.key = key;
     reply.deadlineMs = deadlineMs;
     reply.handler = handler;
-    reply.isTracked = isTracked;
-    reply.confirmer = undefined;
+    reply.stream = undefined;
     return reply;
   }
 
@@ -83,13 +83,11 @@ export class LeaseReplyPool {
   }
 }
 
-export class LeaseReply<R> implements ConnectionCallOptions<unknown, R> {
+export class LeaseReply<R> implements ConnectionCallOptions<unknown, R>, TrackedRead {
   key = '';
   deadlineMs = 0;
   handler: ReadHandler<R> = nobody;
-  isTracked = true;
-  /** See `HitAnswer.confirmer`. */
-  confirmer: HitConfirmer | undefined;
+  stream: NuthatchStream | undefined;
   readonly canWait = true;
   readonly isRead = true;
   readonly #all: LeaseReplyPool;
@@ -124,8 +122,13 @@ export class LeaseReply<R> implements ConnectionCallOptions<unknown, R> {
     const { handler } = this;
     const { listener, node } = this.#all;
     // Get the stamp first, because the listener may react to the answer.
-    const stamp = this.isTracked ? listener.stamp(node) : UNTRACKED;
-    const answer = this.#answer(reply, stamp, node);
+    const stamp = listener.stamp(node);
+    const answer = this.#answer(
+      reply,
+      stamp,
+      node,
+      this.stream?.isTracking ? this.stream.confirmer : undefined,
+    );
     this.#bulks = 0;
     this.#valueBytes = 0;
     this.#second = '';
@@ -140,7 +143,7 @@ export class LeaseReply<R> implements ConnectionCallOptions<unknown, R> {
 
   readonly late = lateToken((token) => this.#all.onLateGrant(this.key, token));
 
-  #answer(reply: Reply<unknown>, stamp: number, node: number): Answer {
+  #answer(reply: Reply<unknown>, stamp: number, node: number, confirmer: HitConfirmer | undefined): Answer {
     if (!Array.isArray(reply) || this.#bulks === 0) throw unexpected('an invalid reply to LEASE.GET');
     switch (this.#status) {
       case 'hit': {
@@ -155,13 +158,21 @@ export class LeaseReply<R> implements ConnectionCallOptions<unknown, R> {
           node,
           optionalInteger(reply, 4),
           optionalTags(reply, 5),
-          this.confirmer,
+          confirmer,
         );
       }
       case 'refresh': {
         const token = this.#refreshToken(reply);
         const retryMs = token === undefined && typeof reply[4] === 'number' ? reply[4] : 0;
-        return refreshAnswer(this.#entry(reply, 1), token, retryMs, stamp, node, optionalInteger(reply, 5));
+        return refreshAnswer(
+          this.#entry(reply, 1),
+          token,
+          retryMs,
+          stamp,
+          node,
+          optionalInteger(reply, 5),
+          confirmer,
+        );
       }
       case 'stale':
         return staleAnswer(
@@ -173,7 +184,14 @@ export class LeaseReply<R> implements ConnectionCallOptions<unknown, R> {
           optionalInteger(reply, 6),
         );
       case 'load':
-        return loadAnswer(textOrNone(reply[1]), integer(reply, 2), stamp, node, optionalInteger(reply, 3));
+        return loadAnswer(
+          textOrNone(reply[1]),
+          integer(reply, 2),
+          stamp,
+          node,
+          optionalInteger(reply, 3),
+          confirmer,
+        );
       case 'wait':
         return waitAnswer(
           integer(reply, 1),

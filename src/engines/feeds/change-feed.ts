@@ -14,12 +14,13 @@
  * of a tag may be reported after later changes of keys.
  */
 
+import { forEachInvalidatedKey } from '../changes/change-stream.js';
+import { Heartbeat, PING } from '../changes/heartbeat.js';
 import { Connection } from '../connection/connection.js';
 import { replyToString } from '../connection/reply-text.js';
 import { utf8Text } from '../connection/string-decoders.js';
-import { addressOf, type DriverServer, forEachInvalidatedKey } from '../drivers/driver-connection.js';
+import { addressOf, type DriverServer } from '../drivers/driver-connection.js';
 import { silentListener } from '../drivers/engine.js';
-import { Heartbeat, PING } from '../drivers/heartbeat.js';
 import { type CacheMemory, MemoryClient } from '../drivers/memory/cache-memory.js';
 import { PushProbe } from '../drivers/redis/push-probe.js';
 import { readTagState } from '../drivers/redis/tags/tag-format.js';

@@ -14,7 +14,9 @@
  * Calls wait until the first server has replied. With a cluster, they also wait until the topology is known
  * (startup-wait.ts).
  */
+
 import type { RandomSource } from '../../base/index.js';
+import type { Interest } from '../changes/change-stream.js';
 import type { TranslateAddress } from '../connection/nat-map.js';
 import { addressOf, type DriverServer } from '../drivers/driver-connection.js';
 import type { FoundServer } from '../drivers/driver-factory.js';
@@ -158,7 +160,7 @@ export class Discovery implements EngineSource {
   }
 
   #createClusterRouter(found: FoundServer): ClusterRouter {
-    const { kind: product, isDirect } = found;
+    const { kind: product } = found;
     const { servers: seeds, reads } = this.#options;
     const kind = product === 'nuthatch' ? nuthatchClusterKind : redisClusterKind(product, reads);
     // Every router must assign a key to the same invalidation queue (its home), so that pending invalidations survive a
@@ -169,9 +171,7 @@ export class Discovery implements EngineSource {
       if (problem === undefined) this.#startup.end();
       this.#reportForAllHomes(problem, server);
     });
-    // Only primaries confirm hits, which would take back the reads that the application wants replicas to serve.
-    const canConfirm = reads === 'primary' && (product === 'nuthatch' || isDirect === true);
-    const near = canConfirm ? this.#options.near : { ...this.#options.near, workingSet: undefined };
+    const near = interestInCluster(this.#options.near, found, reads === 'primary');
     const expected = { kind: serverKindOf(found), onReplaced: () => this.#probeAgain() };
     return new ClusterRouter({ ...this.#options, seeds, kind, homeOf, near, expected }, listener);
   }
@@ -252,7 +252,7 @@ export class Discovery implements EngineSource {
     this.#refusal = new RejectingEngine(error, this.#standalone);
     this.#closeCluster();
     // Clear the near cache, because the servers no longer send invalidations for its entries.
-    if (this.#options.near.kind !== 'off') this.#listener.onInvalidated(undefined, 0);
+    if (this.#options.near !== undefined) this.#listener.onInvalidated(undefined, 0);
     this.#reportForAllHomes(error);
     this.#routerChanged.end();
     this.#startup.end();
@@ -283,4 +283,18 @@ export class Discovery implements EngineSource {
     if (hasAnyAnswered || areAllAttempted)
       this.#listener.onReachability(problem, home, hasAnyAnswered ? server : undefined);
   }
+}
+
+/**
+ * Only primaries confirm hits, which would take back the reads that the application wants replicas to serve. Under a read lease,
+ * hot keys cost the primary almost nothing. A proxy in front of Redis may deliver a push after the reply to a later command.
+ */
+function interestInCluster(
+  near: Interest | undefined,
+  found: FoundServer,
+  readsPrimaries: boolean,
+): Interest | undefined {
+  if (near === undefined || near.trustsPushes) return near;
+  if (found.kind !== 'nuthatch') return readsPrimaries && found.isDirect === true ? near : undefined;
+  return readsPrimaries ? near : { ...near, wants: (key) => near.wants(key, true) && near.insistsOn(key) };
 }

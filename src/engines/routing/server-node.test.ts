@@ -26,7 +26,7 @@ interface Stage {
 async function withNode(body: (stage: Stage) => Promise<void>): Promise<void> {
   const server = await FakeServer.start();
   const time = new ManualTime();
-  const options = { serializer: jsonSerializer, leaseMs: 5_000, near: { kind: 'off' } as const };
+  const options = { serializer: jsonSerializer, leaseMs: 5_000 };
   const engine = new ServerNode(
     // The connection tolerates a long silence, so that calls end by their deadline and not by a reconnect.
     (host) =>
@@ -61,7 +61,7 @@ async function letItOpen({ engine, peer, time }: Stage): Promise<void> {
 test('the first calls wait for a connection until their deadline, and fail when the engine is closed', async () => {
   const server = await FakeServer.start();
   const time = new ManualTime();
-  const options = { serializer: jsonSerializer, leaseMs: 5_000, near: { kind: 'off' } as const };
+  const options = { serializer: jsonSerializer, leaseMs: 5_000 };
   const start = () =>
     new ServerNode(
       (host) => fixedSource(new NuthatchDriver({ port: server.port, time, random }, options, host)),

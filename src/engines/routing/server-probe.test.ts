@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
+import { ALL_VALUES } from '../changes/interest.testkit.js';
 import type { ConnectionOptions } from '../connection/connection-options.js';
 import {
   eventually,
@@ -40,7 +41,7 @@ async function withProbe(
   const told: string[] = [];
   const found: FoundServer[] = [];
   const hosts: EngineListener[] = [];
-  const options = { serializer: jsonSerializer, leaseMs: 5_000, near: { kind: 'all' } as const, node: 2 };
+  const options = { serializer: jsonSerializer, leaseMs: 5_000, near: ALL_VALUES, node: 2 };
   const probe = new ServerProbe(
     { ...connection, port: server.port, time },
     options,

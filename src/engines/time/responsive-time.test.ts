@@ -50,7 +50,7 @@ test('the first calls still wait for the connection after the thread was blocked
 test('ready() still waits for an existing client after the thread was blocked', async () => {
   const time = new ManualTime();
   const client = { status: 'connecting', callBuffer: async () => 1, on: () => {}, off: () => {} };
-  const options = { serializer: jsonSerializer, leaseMs: 3_000, near: { kind: 'off' } as const };
+  const options = { serializer: jsonSerializer, leaseMs: 3_000 };
   const engine = createExistingClientEngine(client, options, silentListener, time);
   const ready = engine.ready();
   block(time);

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
+import { ALL_VALUES } from '../../changes/interest.testkit.js';
 import { ManualTime } from '../../connection/fake-server.testkit.js';
 import { code } from '../../connection/staged-connection.testkit.js';
 import { jsonSerializer } from '../../values/serializer.js';
@@ -10,7 +11,7 @@ import { CacheMemory } from './cache-memory.js';
 import { MemoryDriver } from './memory-driver.js';
 
 const MIB = 2 ** 20;
-const options = { serializer: jsonSerializer, leaseMs: 5_000, near: { kind: 'off' } as const };
+const options = { serializer: jsonSerializer, leaseMs: 5_000 };
 
 const payload = (value: unknown, ttlMs = 60_000): Payload => {
   const data = jsonSerializer.encode(value);
@@ -27,7 +28,7 @@ function memoryAndEngine(maxBytes = MIB) {
 
 test('a tag expires after its last value, and is not reported as an invalidation', async () => {
   const { time, memory, told, listener, driver } = memoryAndEngine();
-  new MemoryDriver(memory, { ...options, near: { kind: 'all' } }, listener);
+  new MemoryDriver(memory, { ...options, near: ALL_VALUES }, listener);
   await driver.put('k', { ...payload(1, 1_000), tags: ['tag'] });
   told.length = 0;
   time.advance(60_000);
@@ -105,7 +106,7 @@ test('a listener may use the memory from within a notification', async () => {
   const order: string[] = [];
   const waiter: MemoryDriver = new MemoryDriver(
     memory,
-    { ...options, near: { kind: 'all' } },
+    { ...options, near: ALL_VALUES },
     {
       ...recordingListener(order),
       onLoadFinished: (key) => {

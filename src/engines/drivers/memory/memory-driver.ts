@@ -35,7 +35,6 @@ import type {
 import { handleRead, isLook, isNested, leaseMsOf, NOT_AN_INTEGER } from '../engine.js';
 import type { InvalidationKind } from '../invalidation-kind.pure.js';
 import { decodeValue } from '../lease-reply.js';
-import { tracksFromStart } from '../near-mode.js';
 import { type CacheMemory, keyBlock, keyOf, MemoryClient } from './cache-memory.js';
 
 const DB = 0;
@@ -68,7 +67,10 @@ export class MemoryDriver implements Engine {
     this.#leaseMs = leaseMs;
     this.#barriers = options.barriers;
     this.#marks = options.marks;
-    this.#client = new MemoryClient(listener, { tracks: tracksFromStart(near), node });
+    const tracks = near?.trustsPushes === true;
+    this.#client = new MemoryClient(listener, { tracks, node });
+    // Every change is reported before its call returns.
+    if (tracks) listener.onTrusted(Number.POSITIVE_INFINITY, node);
     memory.join(this.#client);
     // Reachability is reported asynchronously, as it is for a connection.
     realQueueMicrotask(() => {

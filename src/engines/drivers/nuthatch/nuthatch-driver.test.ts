@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
+import { ALL_VALUES } from '../../changes/interest.testkit.js';
 import { eventually, type FakePeer, FakeServer, ManualTime } from '../../connection/fake-server.testkit.js';
 import { jsonSerializer } from '../../values/serializer.js';
 import type { Answer } from '../answer.js';
@@ -26,7 +27,7 @@ async function withDriver(
   const options = {
     serializer: jsonSerializer,
     leaseMs: 5_000,
-    near: { kind: tracks ? 'all' : 'off' } as const,
+    near: tracks ? ALL_VALUES : undefined,
     node: 3,
   };
   const driver = new NuthatchDriver({ port: server.port, time }, options, listener);

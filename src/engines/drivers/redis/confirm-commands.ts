@@ -1,5 +1,5 @@
 /**
- * The commands that confirm hits on Redis and Valkey (see ../hit-confirmer.ts). PING would not do, because a server also
+ * The commands that confirm hits on Redis and Valkey (see changes/hit-confirmer.ts). PING would not do, because a server also
  * answers it when its values are no longer the current ones.
  *
  *   a standalone server, or one of Sentinel   ROLE shows that it is still a primary. LATENCY HISTOGRAM shows that nobody
@@ -8,10 +8,11 @@
  *                                             miss a slot that has moved, because its keys may be removed only later.
  */
 import type { Reply } from '../../../resp/index.js';
+import type { Usage } from '../../changes/change-stream.js';
+import { type ConfirmProtocol, callSoon } from '../../changes/hit-confirmer.js';
 import type { Argument } from '../../connection/command-encoder.js';
 import type { Connection } from '../../connection/connection.js';
 import { replyToString } from '../../connection/reply-text.js';
-import { type ConfirmProtocol, callSoon, type UsedKey } from '../hit-confirmer.js';
 import { namesPrimary } from './push-probe.js';
 import { callsIn, SWAPDB_COUNT_COMMAND } from './server-tracking.js';
 
@@ -40,7 +41,7 @@ export function precededBy(before: (key: string) => void, protocol: ConfirmProto
       before(key);
       return protocol.confirm(key, deadlineMs);
     },
-    report: async (hits, used) => protocol.report?.(hits, used),
+    report: async (usage) => protocol.report?.(usage),
   };
 }
 
@@ -78,9 +79,9 @@ export class StandaloneConfirmCommands implements ConfirmProtocol {
     return isPrimary;
   }
 
-  async report(_hits: number, used: readonly UsedKey[]): Promise<unknown> {
+  async report({ usedKeys }: Usage): Promise<unknown> {
     const hitsOf = new Map<string, number>();
-    for (const { key, tags = [], hits } of used)
+    for (const { key, tags = [], hits } of usedKeys)
       for (const name of [key, ...tags]) hitsOf.set(name, (hitsOf.get(name) ?? 0) + hits);
     const most = this.#isLfu ? MAX_TOUCHES : 1;
     const names = [...hitsOf].flatMap(([name, hits]) => new Array<string>(Math.min(hits, most)).fill(name));

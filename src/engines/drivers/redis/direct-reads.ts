@@ -17,6 +17,7 @@
  */
 
 import type { Block } from '../../../base/index.js';
+import type { HitConfirmer } from '../../changes/hit-confirmer.js';
 import type { ConnectionCallOptions } from '../../connection/connection.js';
 import { latin1String } from '../../connection/string-decoders.js';
 import { isDenied, ReplyFailure } from '../../errors/errors.js';
@@ -32,7 +33,6 @@ import {
   type ReadMode,
   UNTRACKED,
 } from '../engine.js';
-import type { HitConfirmer } from '../hit-confirmer.js';
 import { decodeValue } from '../lease-reply.js';
 import { ClockEstimate, MAX_DRIFT_MS } from './clock-estimate.js';
 import type { ServerHistory } from './history/server-history.js';

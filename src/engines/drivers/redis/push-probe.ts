@@ -5,14 +5,14 @@
  */
 import { textSlot } from '../../../base/index.js';
 import type { Reply } from '../../../resp/index.js';
+import { PING } from '../../changes/heartbeat.js';
+import { callSoon } from '../../changes/hit-confirmer.js';
 import type { Argument } from '../../connection/command-encoder.js';
 import type { Connection } from '../../connection/connection.js';
 import type { ServerGreeting } from '../../connection/connection-event.js';
 import { replyToString } from '../../connection/reply-text.js';
 import { ClientError } from '../../errors/errors.js';
 import { shortLivedTag, tagName } from '../../keys/tag-names.pure.js';
-import { PING } from '../heartbeat.js';
-import { callSoon } from '../hit-confirmer.js';
 
 /** The key expires by itself if the connection breaks before it is deleted. */
 const TTL_MS = 1_000;

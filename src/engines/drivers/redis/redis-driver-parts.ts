@@ -2,9 +2,10 @@
  * A Redis driver either has its own connection or uses another library's client. This file defines the parts that
  * differ between the two cases.
  */
+
+import type { HitConfirmer } from '../../changes/hit-confirmer.js';
 import type { TimeSource } from '../../time/time-source.js';
 import type { CommandSender } from '../command-sender.js';
-import type { HitConfirmer } from '../hit-confirmer.js';
 import type { LeaseWaits, Watch } from './lease-waits.js';
 import type { OwnInvalidations } from './own-invalidations.js';
 import type { TagTracker } from './tags/tag-invalidation.js';

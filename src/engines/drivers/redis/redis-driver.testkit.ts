@@ -1,6 +1,8 @@
 /** Connects a Redis driver to a fake server whose replies the test controls. */
+
 import assert from 'node:assert/strict';
 import { vi } from 'vitest';
+import { ALL_VALUES } from '../../changes/interest.testkit.js';
 import { type FakePeer, FakeServer, ManualTime } from '../../connection/fake-server.testkit.js';
 import { jsonSerializer } from '../../values/serializer.js';
 import { type Engine, returnAnswer } from '../engine.js';
@@ -53,7 +55,7 @@ export async function withDriver(
   const driver = createRedisDriver(
     { port: server.port, time },
     // The check of the history is tested on real servers too.
-    { serializer: jsonSerializer, leaseMs, keepAfterFailover: true, near: { kind: tracks ? 'all' : 'off' } },
+    { serializer: jsonSerializer, leaseMs, keepAfterFailover: true, near: tracks ? ALL_VALUES : undefined },
     {
       ...recordingListener(told, trustedSinceMs),
       ...{ onTrackingRefused: ({ message }: Error) => told.push(message) },

@@ -31,7 +31,6 @@ import { isLook, leaseMsOf, UNTRACKED } from '../engine.js';
 import type { InvalidationKind } from '../invalidation-kind.pure.js';
 import type { KeyMarks } from '../key-marks.js';
 import { LeaseReplyPool } from '../lease-reply.js';
-import { tracksFromStart } from '../near-mode.js';
 import { ValueLimit } from '../value-limit.js';
 import { DirectReads } from './direct-reads.js';
 import { bareToken } from './history/history.js';
@@ -172,7 +171,7 @@ export class RedisDriver implements Engine {
       parts.time,
       ask,
       () => (this.tags.areReported ? listener.stamp(this.#node) : UNTRACKED),
-      (key) => options.near.kind === 'all' || (options.near.kind === 'hot' && options.near.isHot(key)),
+      (key) => options.near?.trustsPushes === true && options.near.insistsOn(key),
     );
     if (parts.readsDirectly === true) {
       const { unsent } = this.#scripts;
@@ -805,7 +804,7 @@ export class RedisDriver implements Engine {
   }
 
   #tellInvalidated(key: string | undefined): void {
-    if (tracksFromStart(this.#options.near)) this.#listener.onInvalidated(key, this.#node);
+    if (this.#options.near?.trustsPushes) this.#listener.onInvalidated(key, this.#node);
   }
 }
 

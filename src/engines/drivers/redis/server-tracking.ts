@@ -40,15 +40,14 @@ const DELIVER_PUSHES =
   'Connect without a proxy, use a server that sends invalidation messages, or remove the near option.';
 
 export interface ServerTrackingOptions {
-  /** See `tracksFromStart`. If it is false, only the reads that follow a call of `announce` are tracked. */
+  /** See `RedisStream.tracksAll`. If it is false, only the reads that follow a call of `announce` are tracked. */
   readonly tracks: boolean;
   readonly node: number;
   /** The server's address, for use in messages. */
   readonly address: string;
   readonly time: TimeSource;
   readonly isOfCluster: boolean;
-  /** This is a function because the probe needs the connection, which is opened later. */
-  readonly probe: () => PushProbe;
+  readonly probe: PushProbe;
   /** `isNews` is false if the problem is temporary, or has already been reported on this connection. */
   readonly onRefused: (error: ClientError, isNews: boolean) => void;
   /** Called when the server starts to report changes, before any later reply is handled. */
@@ -201,7 +200,7 @@ export class ServerTracking {
     };
     round.state = 'probing';
     if (this.#cannotProbe && this.#hasReceivedPush) return onPassed();
-    const error = await probe()
+    const error = await probe
       .run(isOfCluster ? slotOf(key) : undefined, !tracks, onPassed)
       .catch((problem: Error) => problem);
     if (!isOpen()) return;

@@ -48,7 +48,7 @@ export class HotKeyReplicaReads {
     const { reads, near } = this.#options;
     // A value that will be stored in the near cache must be read from the primary, because only primaries send
     // invalidations.
-    if (reads !== 'primary' || near.kind === 'all' || near.isHot?.(key)) return undefined;
+    if (reads !== 'primary' || near?.insistsOn(key)) return undefined;
     const ready = copies.filter(this.#isReady);
     if (ready.length < 2) return undefined;
     const nowMs = this.#now();

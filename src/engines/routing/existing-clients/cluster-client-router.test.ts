@@ -34,7 +34,7 @@ class Stage {
 
   constructor() {
     const client = new FakeClient((command) => this.#answer(command), { isCluster: true });
-    const options = { serializer: jsonSerializer, leaseMs: 5_000, near: { kind: 'off' } as const };
+    const options = { serializer: jsonSerializer, leaseMs: 5_000 };
     const listener = {
       ...recordingListener([]),
       onReachability: (problem: Error | undefined, _: number, server = 'all') =>

@@ -5,7 +5,6 @@ import {
   type EngineOptions,
   forwardingListener,
 } from '../../drivers/engine.js';
-import { tracksFromStart } from '../../drivers/near-mode.js';
 import type { ClientAdapter } from '../../drivers/redis/existing-clients/client-adapter.js';
 import { createExistingClientDriver } from '../../drivers/redis/existing-clients/create-driver.js';
 import { ClientCaller } from '../../drivers/redis/existing-clients/existing-client-caller.js';
@@ -29,7 +28,7 @@ export function createExistingClientEngine(
   time: TimeSource = hostTime,
 ): Engine {
   const adapter = adapterFor(client);
-  if (tracksFromStart(options.near)) {
+  if (options.near?.trustsPushes) {
     throw new ClientOptionsError([
       `A near cache needs its own connection, because ${adapter.library} does not pass on invalidations. Pass a URL, or turn off the near cache.`,
     ]);

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
 import { Random } from '../../../base/index.js';
+import { ALL_VALUES } from '../../changes/interest.testkit.js';
 import { code } from '../../connection/staged-connection.testkit.js';
 import { type Engine, type EngineListener, returnAnswer } from '../../drivers/engine.js';
 import { CacheMemory } from '../../drivers/memory/cache-memory.js';
@@ -15,7 +16,7 @@ import { HashRing } from './hash-ring.pure.js';
 import { RingRouter } from './ring-router.js';
 
 const ids = ['10.0.0.1:6379', '10.0.0.2:6379', '10.0.0.3:6379'];
-const options = { serializer: jsonSerializer, leaseMs: 5_000, near: { kind: 'all' } as const };
+const options = { serializer: jsonSerializer, leaseMs: 5_000, near: ALL_VALUES };
 const keys = Array.from({ length: 60 }, (_, i) => `user:${i}`);
 const payload = (value: unknown) => {
   const data = jsonSerializer.encode(value);

@@ -9,7 +9,7 @@
  */
 import { HolderClock, Random, ReadLease } from '#layers/base';
 import type { NodeId } from '#layers/topology';
-import { MIN_NEAR_BYTES, NearCache } from '#src/client/near/near-cache.pure.js';
+import { MIN_NEAR_BYTES, NearCache } from '#src/client/near/table/near-cache.pure.js';
 import { KnownHotKeys } from '#src/engines/routing/cluster/known-hot-keys.pure.js';
 import type { Effects, HostClocks } from '../../program.js';
 import { pick, textHash } from '../../random-streams.js';

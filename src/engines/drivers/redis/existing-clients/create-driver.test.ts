@@ -18,7 +18,7 @@ test('values and tags are read only with scripts, because the client may send an
     return [Buffer.from('hit'), Buffer.from('"v"'), 1_000, 0];
   });
   const time = new ManualTime();
-  const options = { serializer: jsonSerializer, leaseMs: 5_000, near: { kind: 'off' } as const };
+  const options = { serializer: jsonSerializer, leaseMs: 5_000 };
   const driver = createExistingClientDriver(new ClientCaller(client, time), options, silentListener, time);
   for (let i = 0; i < 2; i++) assert.equal((await driver.read('k', 'lease', 5_000, returnAnswer)).value, 'v');
   // The first script finds out whether the server reveals its history.

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
-import { Random } from '../../base/index.js';
+import { Random } from '../../../base/index.js';
 import { Admission, WINDOW_READS } from './admission.pure.js';
 
 /** A working set that holds up to `capacity` keys in LRU order, in front of a server that has a value for every key. */
@@ -22,12 +22,11 @@ class Process {
       this.#hitsOf.delete(key);
       this.#hitsOf.set(key, hits + 1);
       this.hits++;
-      admission.countHit();
-      if (hits === 1) admission.paidOff(key);
+      admission.countHit(key, hits + 1);
       return;
     }
     const isWanted = admission.wants(key);
-    admission.sawValue(key);
+    admission.sawValue(key, isWanted);
     if (!isWanted) return;
     this.tracked++;
     admission.countEntered();

@@ -1,5 +1,3 @@
-import type { NearStats } from '../observe/component-stats.pure.js';
-
 /** An entry of the near cache. Its times use the same clock as the `nowMs` argument of `NearCache.get`. */
 export interface NearEntry<H> {
   /** The object that a hit returns. Readers must not be able to modify it (see values/freezer.pure.ts). */
@@ -23,11 +21,4 @@ export interface NearEntry<H> {
   readonly tags?: readonly string[] | undefined;
   /** True if hits of the entry must be reported to its node (see used-keys.pure.ts). The default is false. */
   readonly isReported?: boolean;
-}
-
-/** Returns the statistics of two parts of a near cache together. */
-export function addStats(one: NearStats, other: NearStats | undefined): NearStats {
-  const sum = { ...one };
-  for (const name of Object.keys(other ?? {}) as (keyof NearStats)[]) sum[name] += other?.[name] ?? 0;
-  return sum;
 }

@@ -2,9 +2,9 @@
 /** Checks that the near cache uses no more memory than it reports. */
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
-import { NO_TAGS } from '../../engines/keys/tag-names.pure.js';
-import { stringBytes } from '../values/heap-bytes.pure.js';
-import { usedBytes } from '../values/used-bytes.testkit.js';
+import { NO_TAGS } from '../../../engines/keys/tag-names.pure.js';
+import { stringBytes } from '../../values/heap-bytes.pure.js';
+import { usedBytes } from '../../values/used-bytes.testkit.js';
 import { NearCache } from './near-cache.pure.js';
 
 /**

@@ -2,7 +2,7 @@
  * A naive model of the near cache. It consists of a list of entries, starting with the most recently used one, and a
  * list of all invalidation events. A stamp is the number of events at the time when it was drawn.
  */
-import { isTagName } from '../../engines/keys/tag-names.pure.js';
+import { isTagName } from '../../../engines/keys/tag-names.pure.js';
 
 export interface ModelEntry {
   readonly key: string;
@@ -29,8 +29,6 @@ export class NearModel {
   /** An event that names neither a key nor a node applies to all entries. */
   readonly events: ModelEvent[] = [];
   nowMs = 0;
-  hits = 0;
-  misses = 0;
   evictions = 0;
   refusedStamps = 0;
   readonly #maxBytes: number;
@@ -70,10 +68,8 @@ export class NearModel {
     if (isRefreshDue) due.refreshAtMs = Number.POSITIVE_INFINITY;
     const entry = isRefreshDue && due.needsLoad ? undefined : this.#used(key);
     if (entry === undefined) {
-      this.misses++;
       return { handle: undefined, isRefreshDue: false };
     }
-    this.hits++;
     return { handle: entry.handle, isRefreshDue };
   }
 

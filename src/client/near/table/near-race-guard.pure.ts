@@ -16,9 +16,9 @@
  * Events are recorded per hash bucket and not per key, so the memory use is fixed at 8 bytes per bucket and per node. A
  * hash collision can cause a valid value to be rejected, but never a stale value to be accepted.
  */
-import { assert } from '../../base/index.js';
-import { NO_TAGS } from '../../engines/keys/tag-names.pure.js';
-import { hashText } from './hash-text.pure.js';
+import { assert } from '../../../base/index.js';
+import { NO_TAGS } from '../../../engines/keys/tag-names.pure.js';
+import { hashText } from '../hash-text.pure.js';
 
 /** The number of an event. It cannot overflow in practice: at a million events per second, 2^53 lasts for 285 years. */
 export type Stamp = number;
@@ -28,10 +28,10 @@ export const MAX_NODES = 1024;
 
 const BUCKETS_SHARE = 1 / 64;
 /**
- * The maximum number of buckets. With this many buckets and 10,000 invalidations per second, a stamp that is 0.1 s old
- * has a 1 in 65 chance of being rejected because of a collision.
+ * The maximum number of buckets. Every cache allocates them, and a stamp usually spans at most one round trip. With 10,000
+ * invalidations per second, a stamp that is 1 ms old has a 1 in 400 chance of being rejected because of a collision.
  */
-const MAX_BUCKETS = 65_536;
+const MAX_BUCKETS = 4_096;
 
 export function bucketsWithin(maxBytes: number): number {
   let buckets = 1;

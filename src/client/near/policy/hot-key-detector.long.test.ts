@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { test } from 'vitest';
-import { Random } from '../../base/index.js';
+import { Random } from '../../../base/index.js';
+import { verifyHotKeys } from '../table/near-checks.testkit.js';
 import { type HotKey, HotKeyDetector, MAX_HOT_KEYS } from './hot-key-detector.pure.js';
-import { verifyHotKeys } from './near-checks.testkit.js';
 
 /** Drives a detector, and tracks the hot keys from its callbacks, which must alternate for each key. */
 class World {
@@ -65,9 +65,8 @@ test('a key becomes hot after 32 to 50 reads, and cools down when the reads stop
           for (const [each, sum] of reads) reads.set(each, sum / 2);
           for (const [each, sum] of remembered) remembered.set(each, Math.max(0, sum / 2 - 9));
         } else if (what === 'near') {
-          const counted = world.keys.find(name);
-          assert.equal(counted !== undefined, world.hot.has(name));
-          if (counted !== undefined) counted.nearReads += count;
+          assert.equal(world.keys.has(name), world.hot.has(name));
+          if (world.hot.has(name)) readNear(world.keys, name, count);
         } else {
           const wasHot = isHot(world.keys, name);
           world.read(name, count);
@@ -110,9 +109,7 @@ test('near-cache hits keep a key hot', () => {
   const world = new World();
   world.read('k', 100);
   for (let second = 0; second < 20; second++) {
-    const counted = world.keys.find('k');
-    assert.ok(counted !== undefined);
-    counted.nearReads += 1_000;
+    readNear(world.keys, 'k', 1_000);
     world.tick();
   }
   assert.ok(Math.abs(world.keys.all()[0].nearPerSecond - 1_000) < 1);
@@ -176,9 +173,7 @@ test('takeNearReads returns each hit once, starting with the key that has the mo
     ['d', 0],
   ] as const) {
     world.read(key, 100);
-    const counted = world.keys.find(key);
-    assert.ok(counted !== undefined);
-    counted.nearReads += reads;
+    readNear(world.keys, key, reads);
   }
   const all = (): boolean => true;
   assert.deepEqual(
@@ -196,10 +191,8 @@ test('a hot key that changes too often is excluded from the near cache for a whi
   const world = new World();
   world.read('k', 60);
   const second = (near: number, remote: number, changes: number): boolean => {
-    const counted = world.keys.find('k');
-    assert.ok(counted !== undefined, 'it stays hot');
-    counted.nearReads += near;
-    counted.changes += changes;
+    readNear(world.keys, 'k', near);
+    for (let i = 0; i < changes; i++) world.keys.changed('k');
     world.read('k', remote);
     world.tick();
     return world.keys.belongsInNearCache('k');
@@ -212,3 +205,8 @@ test('a hot key that changes too often is excluded from the near cache for a whi
   assert.ok(seconds > 20 && seconds < 40, `${seconds} s`);
   for (let i = 0; i < 10; i++) assert.ok(second(150, 1, 1));
 });
+
+function readNear(keys: HotKeyDetector, key: string, hits: number): void {
+  assert.ok(keys.has(key), `${key} is hot`);
+  for (let i = 0; i < hits; i++) keys.readNear(key);
+}

@@ -1,6 +1,6 @@
 /**
- * Finds the keys that this process reads most often. To keep this cheap, the detector samples only the reads that go to
- * a server (remote reads), and skips keys that are already hot. A key passes through these stages:
+ * Finds the keys that this process reads most often. To keep this cheap, the detector samples the reads, and
+ * skips keys that are already hot. A key passes through these stages:
  *
  *   read ──1 in `sampleEvery`──> cell (shared by hash) ──CELL_SAMPLES──> candidate (by name) ──HOT_SAMPLES──> hot
  *                                                                                                              │
@@ -13,8 +13,8 @@
  *
  * A read that is not sampled costs a few nanoseconds, and memory use does not grow with the number of reads.
  */
-import { ownText, type RandomSource } from '../../base/index.js';
-import { hashText } from './hash-text.pure.js';
+import { ownText, type RandomSource } from '../../../base/index.js';
+import { hashText } from '../hash-text.pure.js';
 
 const SAMPLES_PER_SECOND = 8_000;
 /** The number of counters that keys are hashed to. Under uniform traffic, each one holds 2 to 4 samples. */
@@ -154,12 +154,22 @@ export class HotKeyDetector {
     if (hot !== undefined) hot.refusedBytes = hot.valueBytes;
   }
 
-  /**
-   * Returns the counters of a hot key, or undefined if the key is not hot. The near cache increments these counters
-   * directly.
-   */
-  find(key: string): { nearReads: number; changes: number } | undefined {
-    return this.#hot.size === 0 ? undefined : this.#hot.get(key);
+  has(key: string): boolean {
+    return this.#hot.has(key);
+  }
+
+  /** Records that a change has removed the key's value from the near cache. */
+  changed(key: string): void {
+    const hot = this.#hot.get(key);
+    if (hot !== undefined) hot.changes++;
+  }
+
+  /** Counts a hit in the near cache. Returns true if the key was already hot. */
+  readNear(key: string): boolean {
+    const hot = this.#hot.size === 0 ? undefined : this.#hot.get(key);
+    if (hot !== undefined) hot.nearReads++;
+    else if (--this.#readsToSample === 0) this.#sample(key);
+    return hot !== undefined;
   }
 
   /** Counts a read that went to a server. Returns true if the key is hot, or has just become hot. */

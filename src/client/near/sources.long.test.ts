@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { test } from 'vitest';
-import { NearStaleness } from './near-staleness.pure.js';
+import { Sources } from './sources.js';
 
 const NODES = 2;
 const TTL_MS = 50;
@@ -54,7 +54,7 @@ test('the bound comes from the trusted node with the oldest heartbeat, and no hi
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const model = new Model();
-      const staleness = new NearStaleness(TTL_MS);
+      const sources = new Sources(TTL_MS, 100);
       for (const one of steps) {
         const { node } = one;
         if (one.kind === 'pass') model.nowMs += one.ms;
@@ -63,15 +63,15 @@ test('the bound comes from the trusted node with the oldest heartbeat, and no hi
           // The heartbeat was sent `ms` ago.
           const sinceMs = model.nowMs - one.ms;
           model.ends(node, sinceMs);
-          staleness.markTrusted(node, sinceMs, model.nowMs, model.hits);
-          assert.ok(staleness.isTrusted(node));
+          sources.trust(node, sinceMs, undefined, model.nowMs, model.hits);
+          assert.ok(sources.of(node).isTrustedOnPushes);
         } else if (one.kind === 'untrusted') {
           model.ends(node, undefined);
-          staleness.markUntrusted(node, model.nowMs, model.hits);
-          assert.ok(!staleness.isTrusted(node));
+          sources.distrust(node, model.nowMs, model.hits);
+          assert.ok(!sources.of(node).isTrustedOnPushes);
         } else {
           for (let each = 0; each < NODES; each++) model.measure(each);
-          const { stalenessMs, largestStalenessMs } = staleness.stats(model.nowMs, model.hits);
+          const { stalenessMs, largestStalenessMs } = sources.stats(model.nowMs, model.hits);
           assert.equal(stalenessMs, model.boundMs);
           assert.equal(largestStalenessMs, model.mostMs);
           assert.ok(largestStalenessMs >= model.exactMs, 'no hit exceeded the largest bound');
@@ -81,8 +81,8 @@ test('the bound comes from the trusted node with the oldest heartbeat, and no hi
   );
 });
 
-test('a node that has not reported anything counts as trusted and up to date', () => {
-  const staleness = new NearStaleness(TTL_MS);
-  assert.ok(staleness.isTrusted(0));
-  assert.deepEqual(staleness.stats(1_000, 5), { stalenessMs: 0, largestStalenessMs: 0 });
+test('a node that has not reported anything is not trusted', () => {
+  const sources = new Sources(TTL_MS, 100);
+  assert.equal(sources.of(1).renew(0), false);
+  assert.deepEqual(sources.stats(1_000, 5), { stalenessMs: 0, largestStalenessMs: 0 });
 });

@@ -2,8 +2,8 @@
  * Records which entries of the near cache have which tags, so that invalidating a tag takes time only for the entries
  * that have it. Entries are identified by their slots (see near-cache.pure.ts).
  */
-import { NO_TAGS } from '../../engines/keys/tag-names.pure.js';
-import { stringBytes } from '../values/heap-bytes.pure.js';
+import { NO_TAGS } from '../../../engines/keys/tag-names.pure.js';
+import { stringBytes } from '../../values/heap-bytes.pure.js';
 
 /** The memory for an entry's list of tags, without the tags. */
 const LIST_BYTES = 48;

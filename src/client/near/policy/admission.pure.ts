@@ -10,14 +10,14 @@
  * `watching`. The balance counts in hits: it grows with each hit, and pays for each value that is dropped, for each
  * invalidation that drops any, and for each read that still goes to the server.
  *
- * A value is kept only if its key has been read before. A key whose values keep leaving before their second hit, because it
+ * Unless a value is cheap to try, it is kept only if its key has been read before. A key whose values keep leaving before their second hit, because it
  * changes often or its values cannot be kept, has to wait for more and more reads. A table with one place per hash holds
  * this history, so a new key usually replaces an older one:
  *
  *   | 20 bits of the key's hash | failed attempts: 4 bits | reads to wait: 8 bits |
  */
-import { Random } from '../../base/index.js';
-import { hashText } from './hash-text.pure.js';
+import { Random } from '../../../base/index.js';
+import { hashText } from '../hash-text.pure.js';
 
 export const WINDOW_READS = 1_000;
 const PLACES = 32_768;
@@ -68,23 +68,23 @@ export class Admission {
   }
 
   /** Counts a read that goes to the server, and returns true if its value should be kept. */
-  wants(key: string): boolean {
+  wants(key: string, triesNewKeys = false): boolean {
     this.#remoteReads++;
     if (this.#state !== 'keeping') return false;
     const history = this.#historyOf(hashText(key));
-    return history !== undefined && (history & WAIT_MASK) === 0;
+    return history === undefined ? triesNewKeys : (history & WAIT_MASK) === 0;
   }
 
-  /** Records that the server has returned a value for the key. */
-  sawValue(key: string): void {
+  /** Records that the server has returned or accepted a value for the key. */
+  sawValue(key: string, isKept: boolean): void {
     if (this.#table === undefined) return;
     const hash = hashText(key);
     const history = this.#historyOf(hash);
     if (history === undefined) this.#remember(hash);
     else if ((history & WAIT_MASK) > 0) this.#setHistory(hash, history - 1);
     else if (this.#state === 'watching') this.#repeatedReads++;
-    else {
-      // The attempt counts as failed until `paidOff` says otherwise.
+    else if (isKept) {
+      // The attempt counts as failed until the value has its second hit.
       const attempts = Math.min((history >> ATTEMPTS_SHIFT) + 1, WAITS.length - 1);
       this.#setHistory(hash, (attempts << ATTEMPTS_SHIFT) | WAITS[attempts]);
     }
@@ -99,13 +99,10 @@ export class Admission {
     this.#invalidations++;
   }
 
-  countHit(): void {
+  /** @param hits The number of hits on the kept value, including this one. */
+  countHit(key: string, hits: number): void {
     this.#hits++;
-  }
-
-  /** Records that the kept value of a key has had its second hit. */
-  paidOff(key: string): void {
-    this.#setHistory(hashText(key), 0);
+    if (hits === 2) this.#setHistory(hashText(key), 0);
   }
 
   /** Call this once a second, with the number of values in the working set. Unless the state is then `keeping`, drop them. */

@@ -2,11 +2,11 @@
  * Connects the hot-key detector to the cache. The tracker emits the `hot` and `cooled` events, and runs the timer that
  * makes read counts decay. The timer stops when the detector has no counts left.
  */
-import type { RandomSource } from '../../base/index.js';
-import type { Timer, TimeSource } from '../../engines/index.js';
-import { keyOf } from '../keys/key-names.js';
-import { OwnRecords } from '../keys/own-records.js';
-import type { Events } from '../observe/events.js';
+import type { RandomSource } from '../../../base/index.js';
+import type { Timer, TimeSource } from '../../../engines/index.js';
+import { keyOf } from '../../keys/key-names.js';
+import { OwnRecords } from '../../keys/own-records.js';
+import type { Events } from '../../observe/events.js';
 import { HotKeyDetector, type HotKeysHost } from './hot-key-detector.pure.js';
 
 const TICK_MS = 1_000;
@@ -41,6 +41,12 @@ export class HotKeyTracker {
   readRemote(key: string): boolean {
     if (this.#timer === undefined && !this.#isClosed) this.#planTick();
     return this.keys.readRemote(key);
+  }
+
+  /** Counts a hit in the near cache, and returns whether it was counted for a hot key. */
+  readNear(key: string): boolean {
+    if (this.#timer === undefined && !this.#isClosed) this.#planTick();
+    return this.keys.readNear(key);
   }
 
   close(): void {

@@ -1,5 +1,5 @@
 /**
- * The near cache holds the entries that this process may serve without asking a node. It evicts in strict LRU order.
+ * The table of the near cache. It evicts in LRU order.
  * Each entry has a slot, which is an index into the parallel arrays below. Operations on a key take O(1) time, except
  * when the arrays have to grow. Invalidating a tag takes O(1) time for each entry that has it. `flushNode` scans the
  * slots, which takes a few nanoseconds per slot.
@@ -9,18 +9,17 @@
  *                                ^ the first hit after this time reports that a refresh is due
  *
  * An entry is removed before it expires if it is replaced or evicted, or if its key or one of its tags is invalidated. It
- * is also removed if its node is flushed, which happens when invalidations may have been lost. If the read lease of a node
- * expires, the node's entries are hidden until the read lease is renewed (see base/read-lease.ts). To store a value, the
+ * is also removed if its node is flushed, which happens when invalidations may have been lost. To store a value, the
  * caller needs a stamp. The stamp shows that the value has not been invalidated since it was read (see
  * near-race-guard.pure.ts).
  *
  * `maxBytes` covers the keys, the values and the overhead of all data structures. Expired and flushed entries are
  * removed lazily: by a read, by eviction, or by a sweep that checks SWEEP_SLOTS slots whenever an entry is stored.
  */
-import { assert, ownText, SlotIndex, SlotOrder } from '../../base/index.js';
-import { isTagName, tagName } from '../../engines/keys/tag-names.pure.js';
-import type { NearStats } from '../observe/component-stats.pure.js';
-import { stringBytes } from '../values/heap-bytes.pure.js';
+import { assert, ownText, SlotIndex, SlotOrder } from '../../../base/index.js';
+import { isTagName, NO_TAGS, tagName } from '../../../engines/keys/tag-names.pure.js';
+import type { NearStats } from '../../observe/component-stats.pure.js';
+import { stringBytes } from '../../values/heap-bytes.pure.js';
 import type { NearEntry } from './near-entry.pure.js';
 import { bucketsWithin, MAX_NODES, NearStamps, type Stamp } from './near-race-guard.pure.js';
 import { TaggedSlots, tagsBytes } from './tagged-slots.pure.js';
@@ -49,14 +48,10 @@ const UNKNOWN_TAGS: readonly string[] = [ANY_TAG];
 export class NearCache<H extends {}> {
   /** How often a key that is in use is reported. */
   reportMs = REPORT_MS;
-  readonly #maxBytes: number;
+  readonly maxBytes: number;
   readonly #maxEntries: number;
   readonly #largestBytes: number;
   protected readonly stamps: NearStamps;
-  /** For each node that grants read leases, the time until which its entries may be served. */
-  readonly #leaseEnds = new Map<number, number>();
-  /** The earliest time in `#leaseEnds`. Before this time, a hit does not need to look up its node. */
-  #leasedUntilMs = Number.POSITIVE_INFINITY;
 
   protected readonly index: SlotIndex<string>;
   protected readonly order: SlotOrder;
@@ -82,8 +77,6 @@ export class NearCache<H extends {}> {
   #sweepSlot = 0;
   #isRefreshDue = false;
 
-  #hits = 0;
-  #misses = 0;
   #evictions = 0;
   #expirations = 0;
   #invalidations = 0;
@@ -91,13 +84,12 @@ export class NearCache<H extends {}> {
   #refusedStamps = 0;
   #refusedSizes = 0;
 
-  /** @param stamps Caches that receive the same invalidations can share their stamps. */
   constructor(maxBytes: number, stamps = new NearStamps(bucketsWithin(maxBytes))) {
     assert(
       maxBytes >= MIN_NEAR_BYTES,
       `The near cache needs at least ${MIN_NEAR_BYTES} bytes, but has ${maxBytes}.`,
     );
-    this.#maxBytes = maxBytes;
+    this.maxBytes = maxBytes;
     this.stamps = stamps;
     this.fixedBytes = this.stamps.bytes + this.entriesOfNode.byteLength;
     this.#bytes = this.fixedBytes;
@@ -130,17 +122,7 @@ export class NearCache<H extends {}> {
    */
   get(key: string, nowMs: number, canLoad = true): H | undefined {
     const slot = this.index.get(key);
-    if (slot !== undefined) {
-      if (nowMs < this.dueAts[slot] && this.#isLeased(slot, nowMs)) {
-        this.#isRefreshDue = false;
-        this.#hits++;
-        this.order.touch(slot);
-        return this.handles[slot];
-      }
-      if (this.#isFreshHit(slot, nowMs, canLoad)) return this.handles[slot];
-    }
-    this.#misses++;
-    return undefined;
+    return slot !== undefined && this.hitAt(slot, nowMs, canLoad, true) ? this.handles[slot] : undefined;
   }
 
   /** This method and the next two split `get`, for a caller that examines the handle first. */
@@ -154,10 +136,8 @@ export class NearCache<H extends {}> {
 
   /** Returns false if the entry is not fresh. An entry that is due for a report or a refresh always moves to the front. */
   hitAt(slot: number, nowMs: number, canLoad: boolean, movesToFront: boolean): boolean {
-    if (!(nowMs < this.dueAts[slot] && this.#isLeased(slot, nowMs)))
-      return this.#isFreshHit(slot, nowMs, canLoad);
+    if (!(nowMs < this.dueAts[slot])) return this.#isFreshHit(slot, nowMs, canLoad);
     this.#isRefreshDue = false;
-    this.#hits++;
     if (movesToFront) this.order.touch(slot);
     return true;
   }
@@ -173,24 +153,13 @@ export class NearCache<H extends {}> {
   /** Returns true if `get` would find the key. This does not count as a hit or change the LRU order. */
   has(key: string, nowMs: number): boolean {
     const slot = this.index.get(key);
-    return slot !== undefined && nowMs < this.freshEnds[slot] && this.#isLeased(slot, nowMs);
+    return slot !== undefined && nowMs < this.freshEnds[slot];
   }
 
   /** Returns the handle of a key's entry, even if it has expired. This does not count as a hit either. */
   peek(key: string): H | undefined {
     const slot = this.index.get(key);
     return slot === undefined ? undefined : this.handles[slot];
-  }
-
-  /**
-   * Sets the end of a node's read lease. From `untilMs` on, the entries of the node are hidden until the read lease is
-   * renewed. If `untilMs` is omitted, the entries can be served without a read lease.
-   */
-  lease(node: number, untilMs?: number): void {
-    assertNode(node);
-    if (untilMs === undefined) this.#leaseEnds.delete(node);
-    else this.#leaseEnds.set(node, untilMs);
-    this.#leasedUntilMs = Math.min(Number.POSITIVE_INFINITY, ...this.#leaseEnds.values());
   }
 
   /**
@@ -202,8 +171,8 @@ export class NearCache<H extends {}> {
   }
 
   /** Returns true if a value of this size is small enough to be stored. */
-  fits(key: string, valueBytes: number, tags: NearEntry<H>['tags']): boolean {
-    return this.#bytesOf(key, valueBytes, tags ?? UNKNOWN_TAGS) <= this.#largestBytes;
+  fits(key: string, valueBytes: number): boolean {
+    return this.#bytesOf(key, valueBytes, NO_TAGS) <= this.#largestBytes;
   }
 
   /**
@@ -222,7 +191,7 @@ export class NearCache<H extends {}> {
     const isTooLarge = !(bytes <= this.#largestBytes);
     if (isTooLarge) this.#refusedSizes++;
     if (isTooLarge || !(nowMs < entry.freshUntilMs)) {
-      this.#drop(key);
+      this.drop(key);
       return false;
     }
     const slot = this.#slotFor(key, bytes, nowMs);
@@ -240,22 +209,29 @@ export class NearCache<H extends {}> {
   }
 
   /**
-   * Removes the entries that have this key or this tag, and returns true if the key had an entry. Any name may be a tag,
+   * Removes the entries that have this key or this tag, and returns true if there were any. Any name may be a tag,
    * because other clients can name their tags as they like.
    *
    * Also call this when a node acknowledges a write by this process, because the node's invalidation message arrives
    * after the acknowledgement.
    */
   invalidate(name: string): boolean {
+    const sizeBefore = this.size;
     this.#invalidations++;
     this.#invalidateTag(name);
     if (isTagName(name)) this.#invalidateTag(ANY_TAG);
-    return this.#drop(name);
+    this.drop(name);
+    return this.size < sizeBefore;
   }
 
   invalidateAll(): void {
     this.#invalidations++;
     this.stamps.noteAll();
+    this.clear();
+  }
+
+  /** Removes all entries, although they are still valid. */
+  clear(): void {
     this.index.clear();
     this.order.clear();
     this.tagged.clear();
@@ -274,7 +250,6 @@ export class NearCache<H extends {}> {
     assertNode(node);
     this.#flushes++;
     this.stamps.noteNode(node);
-    this.lease(node);
     this.#used.removeNode(node);
     let left = this.entriesOfNode[node];
     this.flushed += left;
@@ -286,6 +261,12 @@ export class NearCache<H extends {}> {
       this.freshEnds[slot] = FLUSHED;
       left--;
     }
+  }
+
+  /** Removes the entry of a key, although it may still be valid. */
+  drop(key: string): void {
+    const slot = this.index.get(key);
+    if (slot !== undefined) this.#remove(slot);
   }
 
   /** Returns false if there is no entry. */
@@ -300,13 +281,11 @@ export class NearCache<H extends {}> {
     return this.#used.take(node);
   }
 
-  stats(): NearStats {
+  stats(): Omit<NearStats, 'hits' | 'misses'> {
     return {
-      hits: this.#hits,
-      misses: this.#misses,
       entries: this.size,
       bytes: this.#bytes,
-      maxBytes: this.#maxBytes,
+      maxBytes: this.maxBytes,
       evictions: this.#evictions,
       expirations: this.#expirations,
       invalidations: this.#invalidations,
@@ -329,14 +308,8 @@ export class NearCache<H extends {}> {
     return this.freshEnds[slot] === FLUSHED;
   }
 
-  #isLeased(slot: number, nowMs: number): boolean {
-    if (nowMs < this.#leasedUntilMs) return true;
-    const untilMs = this.#leaseEnds.get(this.nodes[slot]);
-    return untilMs === undefined || nowMs < untilMs;
-  }
-
   #isFreshHit(slot: number, nowMs: number, canLoad: boolean): boolean {
-    if (this.#removeIfDead(slot, nowMs) || !this.#isLeased(slot, nowMs)) return false;
+    if (this.#removeIfDead(slot, nowMs)) return false;
     const isReportDue = nowMs < this.refreshAts[slot];
     const needsLoad = this.needsLoad[slot] === 1;
     this.#isRefreshDue = !isReportDue && !needsLoad;
@@ -347,7 +320,6 @@ export class NearCache<H extends {}> {
       this.dueAts[slot] = this.refreshAts[slot] = this.freshEnds[slot];
       if (needsLoad) return false;
     }
-    this.#hits++;
     this.order.touch(slot);
     return true;
   }
@@ -372,7 +344,7 @@ export class NearCache<H extends {}> {
       this.sizes[slot] = 0;
     }
     // This loop never evicts the key itself, which is now the most recently used one and counts as 0 bytes.
-    while (this.#bytes + bytes > this.#maxBytes || this.tagged.isFull) this.#evict(this.order.oldest, nowMs);
+    while (this.#bytes + bytes > this.maxBytes || this.tagged.isFull) this.#evict(this.order.oldest, nowMs);
     if (slot === undefined) slot = this.#add(key);
     this.sizes[slot] = bytes;
     this.#bytes += bytes;
@@ -403,12 +375,6 @@ export class NearCache<H extends {}> {
     if (this.#removeIfDead(slot, nowMs)) return;
     this.#evictions++;
     this.#remove(slot);
-  }
-
-  #drop(key: string): boolean {
-    const slot = this.index.get(key);
-    if (slot !== undefined) this.#remove(slot);
-    return slot !== undefined;
   }
 
   #remove(slot: number): void {

@@ -1,5 +1,5 @@
 /**
- * Confirms the hits of the working set (near/working-set.ts) on one connection. A server pushes the invalidation of a
+ * Confirms the hits of the near cache on one connection (see change-stream.ts). A server pushes the invalidation of a
  * tracked key before it replies to any later command. A reply to a command that was written after a read began therefore
  * proves that the near cache has received every invalidation that was acknowledged before that read:
  *
@@ -22,6 +22,7 @@ import type { Connection } from '../connection/connection.js';
 import { utf8Text } from '../connection/string-decoders.js';
 import { ClientError } from '../errors/errors.js';
 import type { Timer, TimeSource } from '../time/time-source.js';
+import type { ChangeSink, Interest, Usage } from './change-stream.js';
 
 /** The pause before the next probe doubles with each failure, within these bounds. */
 const FIRST_PAUSE_MS = 1_000;
@@ -29,24 +30,12 @@ const MAX_PAUSE_MS = 600_000;
 /** How long hits are collected before they are reported to the server. */
 const REPORT_DELAY_MS = 250;
 
-export interface UsedKey {
-  readonly key: string;
-  readonly tags: readonly string[] | undefined;
-  /** The number of hits since the previous report. */
-  readonly hits: number;
-}
-
-/** What a driver needs to know of the working set. */
-export interface KeptValues {
-  /** The `deadline` option of the cache. */
-  readonly deadlineMs: number;
-  /** Counts a read that goes to the server, and returns true if its value should be kept. */
-  wants(key: string): boolean;
-  /** Drops the values that have this key or this tag. */
-  invalidate(name: string): void;
-  flushNode(node: number): void;
-  /** Returns the keys of a node that are due to be reported as used (see near/used-keys.pure.ts). */
-  takeUsedKeys(node: number): readonly UsedKey[];
+export interface StreamParts {
+  readonly connection: Connection;
+  readonly sink: ChangeSink;
+  readonly interest: Interest;
+  readonly node: number;
+  readonly time: TimeSource;
 }
 
 /** The commands for one kind of server. A call resolves to false if values may have changed without an invalidation. */
@@ -57,8 +46,7 @@ export interface ConfirmProtocol {
   probe(key: string, deadlineMs: number): Promise<boolean>;
   /** Queues its commands synchronously. */
   confirm(key: string, deadlineMs: number): Promise<boolean>;
-  /** Tells the server about hits, which it does not see. Otherwise, it would evict the most popular keys as unused. */
-  report?(hits: number, used: readonly UsedKey[]): Promise<unknown>;
+  report?(usage: Usage): Promise<unknown>;
 }
 
 export interface Confirmation {
@@ -71,12 +59,9 @@ export interface Confirmation {
 const FAILED: Confirmation = { confirmer: undefined, leftMs: undefined };
 
 export class HitConfirmer {
-  /** The number of writes that have carried confirmations. */
-  rounds = 0;
+  readonly #parts: StreamParts;
   readonly #connection: Connection;
   readonly #protocol: ConfirmProtocol;
-  readonly #values: KeptValues;
-  readonly #node: number;
   readonly #time: TimeSource;
   readonly #confirmed: Confirmation = { confirmer: this, leftMs: undefined };
   /** The confirmations that were queued while the connection had made `#writes` writes. */
@@ -90,28 +75,29 @@ export class HitConfirmer {
   #sockets = 0;
   #probeAtMs = Number.NEGATIVE_INFINITY;
   readonly #pauses = new DoublingPauses(FIRST_PAUSE_MS, MAX_PAUSE_MS);
-  #hits = 0;
   #reportTimer: Timer | undefined;
 
-  constructor(
-    connection: Connection,
-    protocol: ConfirmProtocol,
-    values: KeptValues,
-    node: number,
-    time: TimeSource,
-  ) {
-    this.#connection = connection;
+  constructor(parts: StreamParts, protocol: ConfirmProtocol) {
+    this.#parts = parts;
+    this.#connection = parts.connection;
     this.#protocol = protocol;
-    this.#values = values;
-    this.#node = node;
-    this.#time = time;
+    this.#time = parts.time;
   }
 
-  /** Call this for each read from the server. Returns true if the read should be tracked for the working set. */
-  wants(key: string, deadlineMs: number): boolean {
-    if (!this.#values.wants(key)) return false;
+  get isProbing(): boolean {
+    return this.#probeAtMs === Number.POSITIVE_INFINITY;
+  }
+
+  /** Call this before a read whose value is wanted. It returns true if the connection is proven, and otherwise may queue a probe. */
+  prove(key: string, deadlineMs: number): boolean {
     if (!this.#isProven && this.#time.now() >= this.#probeAtMs) this.#probe(key, deadlineMs);
     return this.#isProven;
+  }
+
+  /** Ends the pause before the next probe, because the server may have another role now. */
+  hurry(): void {
+    this.#pauses.reset();
+    if (!this.isProbing) this.#probeAtMs = Number.NEGATIVE_INFINITY;
   }
 
   /** Returns undefined if the key has to be read from the server instead. The promise never rejects. */
@@ -128,20 +114,9 @@ export class HitConfirmer {
     return confirmation;
   }
 
-  countHit(): void {
-    this.#hits++;
+  /** Call this for each hit, so that the server hears of it soon. */
+  planReport(): void {
     this.#reportTimer ??= this.#time.later(this.#report, REPORT_DELAY_MS, false);
-  }
-
-  /** Undoes `countHit`. The key is still reported as used. */
-  uncountHit(): void {
-    this.#hits--;
-  }
-
-  /** Call this when the server pushes an invalidation. Pass undefined if it concerns all keys. */
-  invalidated(name: string | undefined): void {
-    if (name === undefined) this.#values.flushNode(this.#node);
-    else this.#values.invalidate(name);
   }
 
   /** Call this when the server has stopped tracking, for example because the connection has ended. */
@@ -150,22 +125,25 @@ export class HitConfirmer {
     this.#sockets++;
     this.#probeAtMs = Number.NEGATIVE_INFINITY;
     this.#forgetUnwritten();
-    this.invalidated(undefined);
+    this.#distrust();
   }
 
   #send(key: string): Promise<Confirmation> {
     return this.#protocol.confirm(key, this.#deadlineMs).then(this.#onReply, this.#onError);
   }
 
+  #distrust(): void {
+    this.#parts.sink.onUntrusted(this.#parts.node);
+  }
+
   #forgetUnwritten(): void {
-    this.rounds++;
     this.#unwritten = undefined;
     this.#unwrittenByKey = undefined;
   }
 
   readonly #onReply = (isComplete: boolean): Confirmation => {
     if (isComplete) return this.#confirmed;
-    this.invalidated(undefined);
+    this.#distrust();
     this.#pause();
     return FAILED;
   };
@@ -174,11 +152,12 @@ export class HitConfirmer {
     this.#pause();
     const isLate = error instanceof ClientError && error.code === 'DEADLINE';
     return isLate
-      ? { confirmer: undefined, leftMs: Math.max(1, this.#values.deadlineMs - this.#deadlineMs) }
+      ? { confirmer: undefined, leftMs: Math.max(1, this.#parts.interest.deadlineMs - this.#deadlineMs) }
       : FAILED;
   };
 
   #pause(): void {
+    if (!this.#isProven) return;
     this.#isProven = false;
     this.#probeAtMs = this.#time.now() + FIRST_PAUSE_MS;
   }
@@ -194,7 +173,7 @@ export class HitConfirmer {
       if (isProven) this.#pauses.reset();
     };
     const onReply = (isComplete: boolean): void => {
-      if (!isComplete) this.invalidated(undefined);
+      if (!isComplete) this.#distrust();
       finish(isComplete);
     };
     // A server that only just passes would soon fail again.
@@ -202,10 +181,8 @@ export class HitConfirmer {
   }
 
   readonly #report = (): void => {
-    const hits = this.#hits;
-    this.#hits = 0;
     this.#reportTimer = undefined;
-    this.#protocol.report?.(hits, this.#values.takeUsedKeys(this.#node)).catch(() => {
+    this.#protocol.report?.(this.#parts.sink.takeUsage(this.#parts.node)).catch(() => {
       // Each key is reported again after its next hit in a few seconds.
     });
   };

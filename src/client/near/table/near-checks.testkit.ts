@@ -2,9 +2,14 @@
  * Checks that the structures of the near cache agree with each other, and throws an InvariantError if they do not. The
  * members in brackets are `protected`, which TypeScript lets a test read in this way.
  */
-import { assert } from '../../base/index.js';
-import { stringBytes } from '../values/heap-bytes.pure.js';
-import { CELL_SAMPLES, type HotKeyDetector, MAX_CANDIDATES, MAX_HOT_KEYS } from './hot-key-detector.pure.js';
+import { assert } from '../../../base/index.js';
+import { stringBytes } from '../../values/heap-bytes.pure.js';
+import {
+  CELL_SAMPLES,
+  type HotKeyDetector,
+  MAX_CANDIDATES,
+  MAX_HOT_KEYS,
+} from '../policy/hot-key-detector.pure.js';
 import { ENTRY_BYTES, type NearCache } from './near-cache.pure.js';
 import { MAX_NODES, type NearStamps } from './near-race-guard.pure.js';
 import type { TaggedSlots } from './tagged-slots.pure.js';

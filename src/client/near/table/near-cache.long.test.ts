@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { test } from 'vitest';
-import { tagName } from '../../engines/keys/tag-names.pure.js';
-import { stringBytes } from '../values/heap-bytes.pure.js';
+import { tagName } from '../../../engines/keys/tag-names.pure.js';
+import { stringBytes } from '../../values/heap-bytes.pure.js';
 import { MIN_NEAR_BYTES, NearCache } from './near-cache.pure.js';
 import { newestFirst, verifyNearCache } from './near-checks.testkit.js';
 import { NearModel } from './near-model.testkit.js';
@@ -144,10 +144,7 @@ class Pair {
     const stats = near.stats();
     assert.equal(stats.bytes, fixedBytes + model.bytes());
     assert.equal(stats.entries, model.entries.filter((entry) => model.isGood(entry.stamp, entry)).length);
-    assert.deepEqual(
-      [stats.hits, stats.misses, stats.evictions, stats.refusedTickets],
-      [model.hits, model.misses, model.evictions, model.refusedStamps],
-    );
+    assert.deepEqual([stats.evictions, stats.refusedTickets], [model.evictions, model.refusedStamps]);
   }
 }
 

@@ -1,0 +1,180 @@
+/**
+ * The change stream of a connection to a Nuthatch node. Each confirmation of a hit also asks for a read lease (base/read-lease.ts):
+ *
+ *   process                                        node                            writer
+ *     │ LEASE.PUSHES read 100 ─────────────────────> │
+ *     │ <─────────── all pushes, their count, 100 ms │
+ *     │ hits, without a round trip.                  │ <────────────────────────── DEL
+ *     │ They renew the lease ahead of time.          │
+ *     │ <──────────────────────────────── invalidate │ holds the reply
+ *     │ LEASE.PUSHES read 0 ───────────────────────> │ ──────────────────────────> reply
+ *
+ * Only hits ask, so an idle process holds no lease and sends nothing. The count shows that no push was lost. A node without
+ * a write lease answers nil, because another node may be changing its keys. It grants a slow process 0 ms, and each hit of that
+ * process then waits for its own confirmation.
+ *
+ * Tracking is turned on together with the first probe (hit-confirmer.ts), so a process that keeps no value pays nothing for it.
+ */
+import { ReadLease } from '../../base/index.js';
+import type { Reply } from '../../resp/index.js';
+import type { Connection } from '../connection/connection.js';
+import { skipBulk } from '../connection/string-decoders.js';
+import { leaseClock, type TimeSource } from '../time/time-source.js';
+import {
+  type ChangeSink,
+  type ChangeStream,
+  forEachInvalidatedKey,
+  type Interest,
+  type Usage,
+} from './change-stream.js';
+import { type ConfirmProtocol, callSoon, HitConfirmer, type StreamParts } from './hit-confirmer.js';
+
+const UNAWAITED = Object.freeze({ decode: skipBulk, canWait: true });
+const RESOLVED = Promise.resolve();
+
+/** A read that is about to be sent. `stream` is set once the node has been asked to track its key. */
+export interface TrackedRead {
+  readonly key: string;
+  readonly deadlineMs: number;
+  stream: NuthatchStream | undefined;
+}
+
+export class NuthatchStream implements ChangeStream, ConfirmProtocol {
+  readonly isPerKey = false;
+  readonly confirmer: HitConfirmer;
+  readonly #connection: Connection;
+  readonly #sink: ChangeSink;
+  readonly #interest: Interest;
+  readonly #node: number;
+  readonly #time: TimeSource;
+  readonly #leaseNow: () => number;
+  #lease = new ReadLease();
+  /** It is 'on' once the node has answered a probe, and so has shown that it tracks keys and understands KEEP. */
+  #tracking: 'off' | 'requested' | 'on' = 'off';
+  #isAckPlanned = false;
+  /** The key or tag whose invalidation by this client the node has just answered. Its push comes next. */
+  #ownName: string | undefined;
+  /** True if another client may be waiting for the planned acknowledgement. */
+  #isAckAwaited = false;
+
+  constructor(parts: StreamParts) {
+    this.confirmer = new HitConfirmer(parts, this);
+    this.#connection = parts.connection;
+    this.#sink = parts.sink;
+    this.#interest = parts.interest;
+    this.#node = parts.node;
+    this.#time = parts.time;
+    this.#leaseNow = leaseClock(parts.time);
+  }
+
+  /** True if the node reports the next change of each key that it is asked to track. */
+  get isTracking(): boolean {
+    return this.#tracking === 'on';
+  }
+
+  /** Call this immediately before each read whose value could be kept. Returns true if its command needs the option KEEP. */
+  track(read: TrackedRead): boolean {
+    if (!this.#interest.wants(read.key, true)) return false;
+    const isProven = this.confirmer.prove(read.key, read.deadlineMs);
+    if (isProven) read.stream = this;
+    else if (this.confirmer.isProbing) this.#announce(read);
+    return isProven;
+  }
+
+  /** The probe has yet to show that the node knows KEEP. If it does not, the read would fail. */
+  #announce(read: TrackedRead): void {
+    const take = (): void => {
+      read.stream = this;
+    };
+    this.#connection.call(['CLIENT', 'CACHING', 'YES'], { ...UNAWAITED, take }).catch(ignore);
+  }
+
+  connected(): void {
+    this.#lease = new ReadLease();
+  }
+
+  disconnected(): void {
+    this.#tracking = 'off';
+    this.confirmer.reset();
+  }
+
+  /** Returns the command that ends the read lease. Without it, a delete would have to wait until that lease has expired. */
+  get farewell(): readonly string[] | undefined {
+    return this.#tracking === 'off' ? undefined : ['CLIENT', 'TRACKING', 'OFF'];
+  }
+
+  /** Call this when the node has replied to this client's invalidation of a key or a tag. */
+  invalidated(name: string): void {
+    this.#ownName = name;
+  }
+
+  pushed([, keys, note]: readonly Reply<string>[]): void {
+    forEachInvalidatedKey(keys, this.#invalidate);
+    this.#lease.pushed();
+    const isOwn = Array.isArray(keys) && keys[0] === this.#ownName;
+    this.#ownName = undefined;
+    if (note === 'nolease') return;
+    // The client's own deletes do not wait for it, so their acknowledgements can share a later write.
+    this.#isAckAwaited ||= !isOwn;
+    if (this.#isAckPlanned) return;
+    this.#isAckPlanned = true;
+    // This is cheaper than queueMicrotask, which creates an AsyncResource.
+    void RESOLVED.then(this.#acknowledge);
+  }
+
+  probe(_key: string, deadlineMs: number): Promise<boolean> {
+    if (this.#tracking !== 'on') {
+      this.#tracking = 'requested';
+      // If the node refuses this, it also refuses the command below.
+      this.#connection.call(['CLIENT', 'TRACKING', 'ON', 'NOLOOP', 'OPTIN'], UNAWAITED).catch(ignore);
+      // If the tags of a value are unknown, the near cache drops the value whenever any tag changes.
+      this.#connection.call(['LEASE.TAGS', 'ON'], UNAWAITED).catch(ignore);
+    }
+    return this.#ask(0, deadlineMs);
+  }
+
+  confirm(_key: string, deadlineMs: number): Promise<boolean> {
+    return this.#ask(this.#interest.leaseMs, deadlineMs);
+  }
+
+  /** An empty key with a negative number stands for hits on any keys, and 0 marks a key as used without counting hits. */
+  report({ hotKeys, otherHits, usedKeys }: Usage): Promise<unknown> {
+    const used = usedKeys.flatMap(({ key }) => [key, 0]);
+    return this.#connection.call(['LEASE.PUSHES', 'NOLEASE', '', -otherHits, ...hotKeys.flat(), ...used]);
+  }
+
+  #ask(leaseMs: number, deadlineMs: number): Promise<boolean> {
+    const lease = this.#lease;
+    const sentMs = this.#time.now();
+    const sentLeaseMs = this.#leaseNow();
+    return callSoon(this.#connection, ['LEASE.PUSHES', lease.pushes, leaseMs], deadlineMs, (reply) => {
+      const [count, grantedMs] = Array.isArray(reply) ? reply : [];
+      if (typeof count !== 'number' || typeof grantedMs !== 'number') return this.#distrust();
+      this.#tracking = 'on';
+      if (!lease.answered(sentLeaseMs, count, grantedMs)) {
+        lease.resumeFrom(count);
+        return this.#distrust();
+      }
+      if (grantedMs > 0) this.#sink.onTrusted(sentMs, this.#node, lease.untilMs);
+      return true;
+    });
+  }
+
+  readonly #invalidate = (key: string | undefined): void => this.#sink.onInvalidated(key, this.#node);
+
+  readonly #distrust = (): false => {
+    this.#lease.end();
+    this.#sink.onUntrusted(this.#node);
+    return false;
+  };
+
+  /** The node is asked not to reply, because that would wake this process while others still have to acknowledge the change. */
+  readonly #acknowledge = (): void => {
+    const canWait = !this.#isAckAwaited;
+    this.#isAckPlanned = this.#isAckAwaited = false;
+    if (this.isTracking)
+      this.#connection.sendUnanswered(['LEASE.PUSHES', this.#lease.pushes, 0], { canWait });
+  };
+}
+
+function ignore(): void {}
