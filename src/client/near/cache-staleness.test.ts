@@ -14,12 +14,11 @@ import { CacheCore } from '../cache-core.js';
 import { CacheWorld } from '../cache-world.testkit.js';
 import { resolveBehavior } from '../options/cache-options.js';
 
-/** The interval between heartbeats, and the length of the read lease that each answered heartbeat grants. */
-const BEAT_MS = 250;
 const LEASE_MS = 500;
-const ASKED = ['LEASE.PUSHES', '0'];
 const HIT = '*4\r\n$3\r\nhit\r\n$1\r\n7\r\n:-1\r\n:0\r\n';
+const granted = (ms: number): string => `*2\r\n:0\r\n:${ms}\r\n`;
 
+/** A cache that holds `k` under a read lease that has just begun. */
 class Stage {
   readonly cache: Cache;
   readonly peer: FakePeer;
@@ -46,15 +45,16 @@ class Stage {
     );
     try {
       const peer = await server.peer();
-      await peer.greet(3);
+      await peer.greet(2);
       await cache.ready();
-      await peer.answerTags();
-      assert.deepEqual(await peer.request(), ASKED);
+      const read = cache.get('k');
+      for (const reply of ['+OK\r\n', '+OK\r\n', granted(0), '+OK\r\n', HIT]) {
+        await peer.request();
+        peer.write(reply);
+      }
+      assert.equal(await read, 7);
       const stage = new Stage(cache, peer, time);
-      time.advance(1);
-      await stage.answer(1);
-      await stage.asked(BEAT_MS - 1);
-      await stage.answer(0);
+      await stage.confirmedHit(0);
       await body(stage);
     } finally {
       cache.close();
@@ -73,37 +73,31 @@ class Stage {
     return [stalenessMs, largestStalenessMs];
   }
 
-  /** Reads the key from the node. */
-  async fetch(): Promise<void> {
-    await (await this.ask())();
-  }
-
-  /** Starts a read from the node, and returns a function that answers it. Earlier requests must be answered first. */
-  async ask(): Promise<() => Promise<void>> {
-    const read = this.cache.get('k');
-    assert.deepEqual(await this.peer.request(), ['LEASE.GET', 'k', 'NOLEASE']);
-    return async () => {
-      this.peer.write(HIT);
-      assert.equal(await read, 7);
-    };
-  }
-
+  /** Reads the key, which the node does not have to answer for. */
   async hit(): Promise<void> {
     const { hits } = this.near;
-    assert.equal(await this.cache.get('k'), 7);
+    const read = this.cache.get('k');
+    assert.equal(this.near.hits, hits + 1);
+    assert.equal(await read, 7);
+  }
+
+  /** Reads the key, and lets the node take `ms` for the confirmation that the read has to wait for. */
+  async confirmedHit(ms: number, grantedMs = LEASE_MS): Promise<void> {
+    const { hits } = this.near;
+    const read = this.cache.get('k');
+    await this.asked();
+    this.time.advance(ms);
+    assert.equal(this.near.hits, hits);
+    this.peer.write(granted(grantedMs));
+    assert.equal(await read, 7);
     assert.equal(this.near.hits, hits + 1);
   }
 
-  /** Advances the time, and then expects a heartbeat. */
-  async asked(afterMs: number): Promise<void> {
-    this.time.advance(afterMs);
-    // The heartbeat may go on with a report of hits.
-    assert.deepEqual((await this.peer.request()).slice(0, 2), ASKED);
-  }
-
-  async answer(sentMsAgo: number): Promise<void> {
-    this.peer.write(':0\r\n');
-    await eventually(() => this.near.stalenessMs === sentMsAgo, 'the answer was read');
+  /** Expects a request for a read lease. */
+  async asked(): Promise<void> {
+    let request = await this.peer.request();
+    for (; request[1] === 'NOLEASE'; request = await this.peer.request()) this.peer.write(':0\r\n');
+    assert.deepEqual(request, ['LEASE.PUSHES', '0', String(LEASE_MS)]);
   }
 
   flushed(): boolean {
@@ -114,81 +108,43 @@ class Stage {
   }
 }
 
-test('staleness is measured from when the heartbeat was sent, and its maximum only grows when hits are served', async () => {
+test('staleness is measured from when the read lease was requested, and its maximum only grows when hits are served', async () => {
   await Stage.run('60s', async (stage) => {
-    stage.time.advance(100);
-    assert.deepEqual(stage.bounds, [100, 0], 'the bound grows even without hits');
-    await stage.fetch();
-    assert.deepEqual(stage.bounds, [100, 0], 'a read from the node is not a near-cache hit');
+    stage.time.advance(300);
     await stage.hit();
-    assert.deepEqual(stage.bounds, [100, 100]);
-    await stage.asked(150);
+    assert.deepEqual(stage.bounds, [300, 300]);
+    await stage.asked();
     stage.time.advance(40);
-    await stage.answer(40);
-    assert.deepEqual(stage.bounds, [40, 290]);
-    stage.time.advance(1);
-    assert.deepEqual(stage.bounds, [41, 290], 'nothing was served since');
+    stage.peer.write(granted(LEASE_MS));
+    await eventually(() => stage.near.stalenessMs === 40, 'the answer was read');
+    assert.deepEqual(stage.bounds, [40, 340]);
+    stage.time.advance(400);
+    assert.deepEqual(stage.bounds, [440, 340], 'nothing was served since');
   });
 });
 
-test('the near cache serves nothing while the read lease has expired, and resumes after the next answer', async () => {
+test('a read lease counts from its request, so an answer that comes too late covers no later hit', async () => {
   await Stage.run('60s', async (stage) => {
-    await stage.fetch();
-    await stage.asked(BEAT_MS);
-    await stage.answer(0);
-    await stage.asked(BEAT_MS);
-    stage.time.advance(LEASE_MS - BEAT_MS - 1);
+    stage.time.advance(LEASE_MS);
+    await stage.confirmedHit(LEASE_MS);
+    await stage.confirmedHit(100);
+    stage.time.advance(LEASE_MS - 101);
     await stage.hit();
-    assert.deepEqual(stage.bounds, [LEASE_MS - 1, LEASE_MS - 1]);
-    // Reads may use a cached clock reading that is up to 5 ms old.
-    stage.time.advance(5);
-    const fetched = await stage.ask();
-    assert.deepEqual(stage.bounds, [LEASE_MS, LEASE_MS]);
-    await stage.answer(BEAT_MS + 4);
-    await stage.hit();
-    await fetched();
+    assert.deepEqual(stage.bounds, [LEASE_MS - 1, LEASE_MS]);
     assert.equal(stage.flushed(), false);
   });
 });
 
-test('no served value is staler than the length of the read lease, however late heartbeats are answered', async () => {
+test('a process that gets no read lease keeps its values, and confirms each hit', async () => {
   await Stage.run('60s', async (stage) => {
-    const { time } = stage;
-    await stage.fetch();
-    let trustedMs = time.now();
-    let largestMs = 0;
-    let hidden = 0;
-    let nextBeatMs = trustedMs;
-    for (const answerMs of [0, 100, 740, 0, 490, 510, 240, 750, 990, 600, 0, 300]) {
-      // Advance to the next heartbeat that the client sends.
-      do nextBeatMs += BEAT_MS;
-      while (nextBeatMs <= time.now());
-      await stage.asked(nextBeatMs - time.now());
-      const askedMs = time.now();
-      let fetched: (() => Promise<void>) | undefined;
-      for (let ms = 0; ms < answerMs; ms += 10) {
-        time.advance(10);
-        if (time.now() - trustedMs < LEASE_MS) {
-          await stage.hit();
-          largestMs = Math.max(largestMs, time.now() - trustedMs);
-        } else if (fetched === undefined) {
-          hidden++;
-          fetched = await stage.ask();
-        }
-      }
-      await stage.answer(Math.min(answerMs, LEASE_MS));
-      await fetched?.();
-      trustedMs = askedMs;
-    }
-    assert.equal(largestMs, LEASE_MS - 10);
-    assert.ok(hidden > 0, 'some of the answers were too late');
+    stage.time.advance(LEASE_MS);
+    for (let i = 0; i < 3; i++) await stage.confirmedHit(1, 0);
     assert.equal(stage.flushed(), false);
   });
 });
 
 test('the staleness bound never exceeds the near-cache TTL', async () => {
   await Stage.run('0.3s', async (stage) => {
-    await stage.fetch();
     await stage.hit();
     stage.time.holdUp(5_000);
     assert.deepEqual(stage.bounds, [300, 300]);
@@ -198,11 +154,11 @@ test('the staleness bound never exceeds the near-cache TTL', async () => {
 test('a disconnected node does not count towards staleness, because none of its entries are served', async () => {
   await Stage.run('60s', async (stage) => {
     stage.time.advance(200);
-    assert.deepEqual(stage.bounds, [200, 0]);
+    assert.equal(stage.bounds[0], 200);
     stage.peer.close();
     await eventually(() => stage.flushed(), 'the entries of the node are flushed');
     stage.time.advance(30);
-    assert.deepEqual(stage.bounds, [0, 0]);
+    assert.equal(stage.bounds[0], 0);
   });
 });
 

@@ -243,11 +243,10 @@ test("with reads: 'any', a read that misses at a replica gets the load lease fro
 test('a failover drops both primaries from the near cache, wakes waiting readers, and sends calls to the new primary', async () => {
   await withCluster(
     async (stage) => {
-      const { cluster, p, r, told, sinceMs, read, engine } = stage;
+      const { cluster, p, r, told, read, engine } = stage;
       p.answer = () => HIT;
       r.answer = () => HIT;
       assert.equal((await outcome(read())).value?.node, engine.nodeOf(KEY));
-      await stage.passes(() => sinceMs.length > 1, 'the primary is trusted');
       told.length = 0;
       await p.stop();
       cluster.agree(withPrimary(cluster.first(), 1));
@@ -263,23 +262,26 @@ test('a failover drops both primaries from the near cache, wakes waiting readers
   );
 });
 
-test('a node that cannot report changes is not trusted by the near cache', async () => {
+test('a node without a write lease confirms no hit, until the topology has changed', async () => {
   await withCluster(
     async (stage) => {
-      const { p, told, sinceMs } = stage;
-      await stage.passes(() => sinceMs.length > 2, 'it is trusted');
-      assert.deepEqual(
-        told.filter((each) => each.startsWith('untrusted')),
-        [],
-      );
-      p.pushes = null;
-      await stage.passes(
-        () => told.includes('untrusted 0') || told.includes('untrusted 1'),
-        'the node is reported as untrusted',
-      );
-      const heard = sinceMs.length;
-      p.pushes = 0;
-      await stage.passes(() => sinceMs.length > heard, 'it is trusted again');
+      const { cluster, engine, p, told, read } = stage;
+      let holdsLease = true;
+      p.answer = () => HIT;
+      p.replies = ([name]) =>
+        name !== 'LEASE.PUSHES' ? undefined : holdsLease ? '*2\r\n:0\r\n:500\r\n' : '_\r\n';
+      const { confirmer } = await read();
+      assert.equal((await confirmer?.confirm(KEY))?.confirmer, confirmer);
+      holdsLease = false;
+      told.length = 0;
+      assert.deepEqual(await confirmer?.confirm(KEY), { confirmer: undefined, leftMs: undefined });
+      assert.ok(told.includes(`untrusted ${engine.nodeOf(KEY)}`), told.join());
+      holdsLease = true;
+      assert.equal((await read()).confirmer, undefined);
+      cluster.agree({ ...cluster.first(), version: 2 });
+      p.pushTopology();
+      await stage.passes(() => engine.cluster.stats()?.version === 2, 'the topology is learnt');
+      assert.equal((await read()).confirmer, confirmer);
     },
     { tracks: true },
   );
