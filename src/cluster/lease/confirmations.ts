@@ -7,10 +7,13 @@
  *      │                                                             └── it is slow again ─────────┤
  *      └───────────────────────────── it confirms quickly ─────────────────────────────────────────┘
  *
- * One invalidation is timed at once. A single delay of a whole lease is enough for a pause, but a garbage collection is not.
+ * One invalidation is timed at once. A single delay of more than a lease is enough for a pause, but a garbage collection is not.
  * These rules affect only the speed of hits and writes. Refusing a read lease is always safe.
+ *
+ * A client that sends heartbeats is never paused, because it cannot confirm hits, and drops all of its values at each refusal.
  */
-import { DoublingPauses } from '../../base/index.js';
+import { DoublingPauses, READ_LEASE_MS } from '../../base/index.js';
+import { READ_LEASE_GRACE_MS } from './near-cache-read-leases.js';
 
 /** The share of a read lease that a client may take on average to confirm an invalidation. */
 const MAX_DELAY_SHARE = 1 / 4;
@@ -21,31 +24,56 @@ const FIRST_PAUSE_MS = 1_000;
 const MAX_PAUSE_MS = 60_000;
 
 export class Confirmations {
-  /** True if the client says how long a read lease it wants. It then confirms only the invalidations that a reply may wait for. */
-  isOnDemand = false;
+  /** False if the client sends heartbeats, instead of saying how long a read lease it wants. */
+  #isOnDemand = true;
   /** The number of the invalidation that is being timed, or 0. */
   #timed = 0;
   #timedAtMs = 0;
   #averageMs = 0;
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
   #pauses: DoublingPauses | undefined;
+  /** The count with which a heartbeat was answered, and the time by which the client must have caught up with it. */
+  #toldCount = 0;
+  #catchUpByMs = Number.POSITIVE_INFINITY;
 
-  /** Records that replies may have to wait for the invalidation with this number. */
-  awaited(number: number, nowMs: number): void {
-    if (this.#timed !== 0) return;
-    this.#timed = number;
-    this.#timedAtMs = nowMs;
+  /**
+   * Records an invalidation, and returns true if the client must be asked to confirm it.
+   *
+   * @param isAwaited True if the client holds a read lease, so that replies may have to wait for it.
+   */
+  pushed(number: number, isAwaited: boolean, nowMs: number): boolean {
+    if (!this.#isOnDemand) return true;
+    if (isAwaited && this.#timed === 0) {
+      this.#timed = number;
+      this.#timedAtMs = nowMs;
+    }
+    return isAwaited;
   }
 
-  /** Records that the client has read this many invalidations. */
-  confirmed(read: number, nowMs: number): void {
-    if (this.#timed === 0 || read < this.#timed) return;
+  /** Records that the client has read this many invalidations, and returns the length of the read lease that it gets. */
+  request(read: number, wantedMs: number, nowMs: number): number {
+    this.#isOnDemand = true;
+    if (this.#timed !== 0 && read >= this.#timed) {
+      this.#timed = 0;
+      this.#averageMs += WEIGHT * (nowMs - this.#timedAtMs - this.#averageMs);
+    }
+    return wantedMs > 0 && this.#deserves(wantedMs, nowMs) ? wantedMs : 0;
+  }
+
+  /**
+   * Does the same for a heartbeat, whose reply carries the node's count only if it grants a read lease. A client that has lost an
+   * invalidation needs that count to catch up, so it is refused only if it stays behind a count that it has been sent.
+   */
+  heartbeat(read: number, sent: number, nowMs: number): number {
+    this.#isOnDemand = false;
     this.#timed = 0;
-    this.#averageMs += WEIGHT * (nowMs - this.#timedAtMs - this.#averageMs);
+    if (read < this.#toldCount) return nowMs < this.#catchUpByMs ? READ_LEASE_MS : 0;
+    this.#toldCount = sent;
+    this.#catchUpByMs = nowMs + READ_LEASE_GRACE_MS;
+    return READ_LEASE_MS;
   }
 
-  /** Returns true if the client may have a read lease of this length. Call `confirmed` first. */
-  deserves(leaseMs: number, nowMs: number): boolean {
+  #deserves(leaseMs: number, nowMs: number): boolean {
     const limitMs = MAX_DELAY_SHARE * leaseMs;
     if (this.#averageMs > limitMs) this.#pause(limitMs, nowMs);
     // A client that keeps asking but no longer reads would otherwise delay every write.

@@ -2,11 +2,12 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { test } from 'vitest';
-import { READ_LEASE_MS } from '../../base/index.js';
 import { READ_LEASE_GRACE_MS as G, ReadLeases } from './near-cache-read-leases.js';
 
 const CONNECTIONS = [0, 1, 2];
 const KEYS = ['a', 'b', undefined];
+/** For each length of a read lease, the time for which the node counts it. */
+const GRACE_MS = { 0: Number.NEGATIVE_INFINITY, 100: 131, 500: G } as const;
 
 interface ToldPush {
   readonly connection: number;
@@ -22,7 +23,7 @@ const step = fc.oneof(
     kind: fc.constant('beat' as const),
     connection: pickOf(...CONNECTIONS),
     unread: fc.integer({ min: 0, max: 3 }),
-    isGranted: fc.boolean(),
+    leaseMs: pickOf<keyof typeof GRACE_MS>(0, 100, 500),
   }),
   fc.record({ kind: fc.constant('wait' as const), keys: pickOf(['a'], ['b'], ['a', 'b'], undefined) }),
   fc.record({ kind: fc.constant('time' as const), ms: fc.integer({ min: 1, max: 400 }) }),
@@ -34,7 +35,7 @@ test('a reply waits for the right pushes, and no longer than until they are conf
       const leases = new ReadLeases(-G);
       const sent = CONNECTIONS.map(() => 0);
       const read = CONNECTIONS.map(() => 0);
-      const answeredMs = CONNECTIONS.map(() => Number.NEGATIVE_INFINITY);
+      const endsMs = CONNECTIONS.map(() => Number.NEGATIVE_INFINITY);
       const told: ToldPush[] = [];
       const waits: {
         readonly wait: number;
@@ -50,13 +51,14 @@ test('a reply waits for the right pushes, and no longer than until they are conf
           const { connection, key } = one;
           const number = (sent[connection] as number) + 1;
           sent[connection] = number;
-          leases.pushed(connection, key, number, nowMs);
-          told.push({ connection, number, key, untilMs: (answeredMs[connection] as number) + G });
+          const untilMs = endsMs[connection] as number;
+          assert.equal(leases.pushed(connection, key, number, nowMs), untilMs > nowMs);
+          told.push({ connection, number, key, untilMs });
         } else if (one.kind === 'beat') {
-          const { connection, unread, isGranted } = one;
+          const { connection, unread, leaseMs } = one;
           read[connection] = Math.max(read[connection] as number, (sent[connection] as number) - unread);
-          leases.heartbeat(connection, read[connection] as number, isGranted ? READ_LEASE_MS : 0, nowMs);
-          if (isGranted) answeredMs[connection] = nowMs;
+          leases.heartbeat(connection, read[connection] as number, leaseMs, nowMs);
+          endsMs[connection] = Math.max(endsMs[connection] as number, nowMs + GRACE_MS[leaseMs]);
         } else {
           const isMeant = ({ key }: ToldPush): boolean =>
             key === undefined || one.keys === undefined || one.keys.includes(key);

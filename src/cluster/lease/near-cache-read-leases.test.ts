@@ -4,8 +4,10 @@ import { testRule } from '#test/sim/mutants/rule.testkit.js';
 import { READ_LEASE_MS } from '../../base/index.js';
 import { READ_LEASE_GRACE_MS as G, MAX_PUSHES, ReadLeases } from './near-cache-read-leases.js';
 
-/** The connections of two clients, and one without a lease. */
-const [A, B, OLD] = [1, 2, 3];
+/** The connections of two clients, one without a lease, and one that asks for short leases. */
+const [A, B, OLD, SHORT] = [1, 2, 3, 4];
+const SHORT_MS = 100;
+const SHORT_GRACE_MS = 131;
 
 /** A node whose silence after the start is over at 0, when A and B get their leases. */
 class Bench {
@@ -13,7 +15,7 @@ class Bench {
   settled = 0;
   readonly leases = new ReadLeases(-G);
   /** By connection. */
-  readonly sent = [0, 0, 0, 0];
+  readonly sent = [0, 0, 0, 0, 0];
 
   constructor() {
     this.leases.onSettled = () => this.settled++;
@@ -30,10 +32,16 @@ class Bench {
     );
   }
 
-  push(connection: number, key?: string): void {
+  /** The client has read all pushes, and is granted a read lease of this length. */
+  grant(connection: number, leaseMs: number): void {
+    this.leases.heartbeat(connection, this.sent[connection] as number, leaseMs, this.nowMs);
+  }
+
+  /** Returns true if the client holds a read lease. */
+  push(connection: number, key?: string): boolean {
     const number = (this.sent[connection] as number) + 1;
     this.sent[connection] = number;
-    this.leases.pushed(connection, key, number, this.nowMs);
+    return this.leases.pushed(connection, key, number, this.nowMs);
   }
 
   waitFor(...keys: string[]): number {
@@ -221,3 +229,59 @@ test('a key that changes often while a client hangs settles at once afterwards',
   bench.beat(A);
   assert.ok(waits.every((wait) => bench.isSettled(wait)));
 });
+
+testRule('read-lease-without-drift', 'a reply waits for a short read lease only until that has ended', () => {
+  const bench = new Bench();
+  bench.grant(SHORT, SHORT_MS);
+  bench.push(SHORT, 'k');
+  const wait = bench.waitFor('k');
+  bench.nowMs = SHORT_GRACE_MS - 1;
+  assert.equal(bench.isSettled(wait), false);
+  assert.equal(bench.push(SHORT, 'other'), true);
+  bench.nowMs = SHORT_GRACE_MS;
+  assert.equal(bench.push(SHORT, 'other'), false);
+  assert.ok(bench.isSettled(wait));
+});
+
+testRule('short-grant-shortens', 'a short read lease does not end a longer one that is still running', () => {
+  const bench = new Bench();
+  bench.nowMs = 10;
+  bench.grant(A, SHORT_MS);
+  bench.nowMs = G - 1;
+  assert.equal(bench.push(A, 'k'), true);
+});
+
+test('a short read lease extends a longer one that is about to end', () => {
+  const bench = new Bench();
+  bench.nowMs = G - 1;
+  bench.grant(A, SHORT_MS);
+  bench.nowMs += SHORT_GRACE_MS - 1;
+  bench.leases.forgetLapsed(bench.nowMs);
+  assert.equal(bench.push(A, 'k'), true);
+  bench.leases.forgetLapsed(++bench.nowMs);
+  assert.equal(bench.leases.hasHolders, false);
+});
+
+testRule('confirmation-ends-lease', 'a read lease runs on after a request that is granted none', () => {
+  const bench = new Bench();
+  bench.grant(SHORT, SHORT_MS);
+  bench.grant(SHORT, 0);
+  assert.equal(bench.push(SHORT, 'k'), true);
+});
+
+testRule(
+  'lapsed-readers-awaited',
+  'a frozen client delays a reply by its own read lease, and not by the longer one of a client that has confirmed',
+  () => {
+    const bench = new Bench();
+    bench.grant(SHORT, SHORT_MS);
+    for (const connection of [A, SHORT]) bench.push(connection, 'k');
+    const wait = bench.waitFor('k');
+    bench.grant(A, 0);
+    bench.nowMs = SHORT_GRACE_MS - 1;
+    assert.equal(bench.isSettled(wait), false);
+    bench.nowMs = SHORT_GRACE_MS;
+    assert.ok(bench.isSettled(wait));
+    assert.deepEqual([bench.leases.isHolder(A), bench.leases.isHolder(SHORT)], [true, false]);
+  },
+);

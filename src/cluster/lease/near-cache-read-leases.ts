@@ -8,9 +8,9 @@
  *
  * Times come from the monotonic clock. If that clock stands still, replies only wait longer, which is safe.
  *
- * All calls take amortized constant time, except `waitFor`, which takes one step per key, and `visitAwaited`, which takes
- * one per client and push. At most MAX_PUSHES pushes are remembered. Beyond that, all replies wait until the read leases
- * of the affected clients have ended.
+ * Calls take amortized constant time for each length of read lease that is in use. `waitFor` takes one step per key, and
+ * `visitAwaited` one per client and push. At most MAX_PUSHES pushes are remembered. Beyond that, all replies wait until the
+ * read leases of the affected clients have ended.
  */
 import { READ_LEASE_MS } from '../../base/index.js';
 import { graceMs } from '../../topology/index.js';
@@ -30,6 +30,8 @@ type Key = string | typeof ALL;
 /** A connection that holds a read lease, or held one that may not have ended yet. */
 interface Holder {
   untilMs: number;
+  /** The length of the read lease that ends at `untilMs`. */
+  leaseMs: number;
   /** The list of the connection's unconfirmed pushes, oldest first. */
   first: Push | undefined;
   last: Push | undefined;
@@ -78,8 +80,10 @@ class PushGroup {
 export class ReadLeases {
   /** Called when a reply has nothing left to wait for. It is not called when a wait ends because time has passed. */
   onSettled: () => void = () => {};
-  /** The holders by connection, ordered by their last grant, oldest first. */
+  /** The holders by connection. */
   readonly #holders = new Map<number, Holder>();
+  /** The same holders, by the length of their read leases. Each of these maps is in the order in which the leases end. */
+  readonly #byLength = new Map<number, Map<number, Holder>>();
   /** The newest group of each key that has unconfirmed pushes. */
   readonly #groups = new Map<Key, PushGroup>();
   /** The waits of replies by their number, oldest first. */
@@ -119,13 +123,9 @@ export class ReadLeases {
    */
   heartbeat(connection: number, pushes: number, leaseMs: number, nowMs: number): void {
     this.forgetLapsed(nowMs);
-    const holder = this.#holders.get(connection) ?? { untilMs: NEVER, first: undefined, last: undefined };
-    const hasSettled = this.#confirm(holder, pushes, nowMs);
-    if (leaseMs > 0) {
-      holder.untilMs = Math.max(holder.untilMs, nowMs + graceOf(leaseMs));
-      this.#holders.delete(connection);
-      this.#holders.set(connection, holder);
-    }
+    const holder = this.#holders.get(connection);
+    const hasSettled = holder !== undefined && this.#confirm(holder, pushes, nowMs);
+    if (leaseMs > 0) this.#grant(connection, holder, leaseMs, nowMs);
     if (hasSettled) this.onSettled();
   }
 
@@ -138,8 +138,8 @@ export class ReadLeases {
    */
   pushed(connection: number, key: string | undefined, number: number, nowMs: number): boolean {
     const holder = this.#holders.get(connection);
-    const untilMs = this.untilMs(holder);
-    if (holder === undefined || untilMs <= nowMs) return false;
+    if (holder === undefined || holder.untilMs <= nowMs) return false;
+    const { untilMs } = holder;
     if (this.#pushes >= MAX_PUSHES) {
       this.#allWaitUntilMs = Math.max(this.#allWaitUntilMs, untilMs);
       return true;
@@ -161,14 +161,13 @@ export class ReadLeases {
 
   /** Records that a connection was closed. Its client may serve what it read until its read lease ends. */
   closed(connection: number): void {
-    this.#closedUntilMs = Math.max(this.#closedUntilMs, this.untilMs(this.#holders.get(connection)));
+    this.#closedUntilMs = Math.max(this.#closedUntilMs, this.#holders.get(connection)?.untilMs ?? NEVER);
   }
 
   /** Records that the client no longer serves anything that it read over this connection. */
   released(connection: number): void {
     const holder = this.#holders.get(connection);
-    this.#holders.delete(connection);
-    if (holder !== undefined && this.#confirm(holder, Number.POSITIVE_INFINITY, NEVER)) this.onSettled();
+    if (holder !== undefined && this.#forget(connection, holder)) this.onSettled();
   }
 
   get hasHolders(): boolean {
@@ -215,6 +214,9 @@ export class ReadLeases {
    * without any event after at most READ_LEASE_GRACE_MS.
    */
   isSettled(wait: number, nowMs: number): boolean {
+    // A wait for a frozen client with a short read lease would otherwise last as long as the longest read lease among the
+    // other readers, even if those have confirmed.
+    if (this.#byLength.size > 1) this.forgetLapsed(nowMs);
     const group = this.#waits.get(wait);
     if (group === undefined) return true;
     if (!group.isSettled(nowMs)) return false;
@@ -239,10 +241,12 @@ export class ReadLeases {
 
   /** Forgets read leases that have ended, and waits that nobody asks about any more. Call it a few times a second. */
   forgetLapsed(nowMs: number): void {
-    for (const [connection, holder] of this.#holders) {
-      if (this.untilMs(holder) > nowMs) break;
-      this.#holders.delete(connection);
-      this.#confirm(holder, Number.POSITIVE_INFINITY, nowMs);
+    for (const [leaseMs, holders] of this.#byLength) {
+      for (const [connection, holder] of holders) {
+        if (holder.untilMs > nowMs) break;
+        this.#forget(connection, holder);
+      }
+      if (holders.size === 0) this.#byLength.delete(leaseMs);
     }
     for (const [number, wait] of this.#waits) {
       if (!wait.isSettled(nowMs)) break;
@@ -250,9 +254,33 @@ export class ReadLeases {
     }
   }
 
-  /** Returns the time at which this client's read lease has certainly ended. */
-  protected untilMs(holder: Holder | undefined): number {
-    return holder?.untilMs ?? NEVER;
+  /** Returns the time at which a read lease that is granted now has certainly ended on the client's clock. */
+  protected endOf(leaseMs: number, nowMs: number): number {
+    return nowMs + graceOf(leaseMs);
+  }
+
+  /** The client keeps the later of two ends, so a short read lease must not replace a longer one that is still running. */
+  protected replaces(untilMs: number, earlierUntilMs: number): boolean {
+    return untilMs > earlierUntilMs;
+  }
+
+  #grant(connection: number, known: Holder | undefined, leaseMs: number, nowMs: number): void {
+    const untilMs = this.endOf(leaseMs, nowMs);
+    if (known !== undefined && !this.replaces(untilMs, known.untilMs)) return;
+    const holder = known ?? { untilMs, leaseMs, first: undefined, last: undefined };
+    this.#byLength.get(holder.leaseMs)?.delete(connection);
+    holder.untilMs = untilMs;
+    holder.leaseMs = leaseMs;
+    this.#holders.set(connection, holder);
+    const holders = this.#byLength.get(leaseMs) ?? new Map<number, Holder>();
+    this.#byLength.set(leaseMs, holders.set(connection, holder));
+  }
+
+  /** Forgets a holder and its pushes. Returns whether that ended the wait of a reply. */
+  #forget(connection: number, holder: Holder): boolean {
+    this.#holders.delete(connection);
+    this.#byLength.get(holder.leaseMs)?.delete(connection);
+    return this.#confirm(holder, Number.POSITIVE_INFINITY, NEVER);
   }
 
   #openGroup(key: Key): PushGroup {

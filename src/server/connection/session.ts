@@ -134,7 +134,7 @@ export interface TrackingState extends TrackingOptions {
   /** The argument of CLIENT CACHING, until the next command has run. */
   caching: 'yes' | 'no' | 'nolease' | undefined;
   brokenRedirect: boolean;
-  /** Which invalidations the client has read. Undefined: it does not say, and has no read lease. */
+  /** Which invalidations the client has read. It is undefined until the client sends a count or uses KEEP. */
   confirmations: Confirmations | undefined;
 }
 

@@ -5,51 +5,9 @@
 import assert from 'node:assert/strict';
 import { type AddressInfo, createServer } from 'node:net';
 import { test } from 'vitest';
-import type { NodeOptions } from '../config/options.js';
 import { fixSeeds } from '../fixed-seeds.testkit.js';
-import { eventually, resp3, type TestClient, type TestNode, withNode } from '../test-client.testkit.js';
-
-const OK = '+OK\r\n';
-const GRACE_MS = 573;
-const invalid = (key: string): string => `>2\r\n$10\r\ninvalidate\r\n*1\r\n$${key.length}\r\n${key}\r\n`;
-const ALL_INVALID = '>2\r\n$10\r\ninvalidate\r\n_\r\n';
-
-interface World extends TestNode {
-  pass(ms: number): void;
-  /** A client with a read lease. */
-  holder(options?: string): Promise<TestClient>;
-}
-
-function withWorld(body: (world: World) => Promise<void>, options: NodeOptions = {}): Promise<void> {
-  let nowMs = 10_000;
-  const clock = { wallMs: () => 1_700_000_000_000 + nowMs, monotonicMs: () => nowMs };
-  return withNode({ clock, ...options }, async (node) => {
-    const holder = async (more = ''): Promise<TestClient> => {
-      const client = await node.connect();
-      await resp3(client);
-      await client.exchange(`CLIENT TRACKING ON${more}`, OK);
-      await client.exchange('LEASE.PUSHES 0', ':0\r\n');
-      return client;
-    };
-    const pass = (ms: number): void => {
-      nowMs += ms;
-    };
-    await body({ ...node, pass, holder });
-  });
-}
-
-/** The client reads a key that has a value. */
-async function reads(world: World, client: TestClient, key: string, value = '1'): Promise<void> {
-  const writer = await world.connect();
-  await writer.exchange(`SET ${key} ${value}`, OK);
-  await client.exchange(`GET ${key}`, `$${value.length}\r\n${value}\r\n`);
-}
-
-/** Sends a write whose reply must wait. */
-async function waits({ inside }: TestNode, client: TestClient, line: string): Promise<void> {
-  client.send(...line.split(' '));
-  await eventually(() => inside.acks.held.sessionCount === 1, `the reply to ${line} waits`);
-}
+import { eventually, resp3, type TestClient } from '../test-client.testkit.js';
+import { ALL_INVALID, GRACE_MS, invalid, OK, reads, unleased, type World, waits, withWorld } from './read-leases.testkit.js';
 
 test('a delete is answered when all clients that may have the key have confirmed it, and delays nobody else', async () => {
   await withWorld(async (world) => {
@@ -336,7 +294,7 @@ test('LEASE.PUSHES with a number is only for connections that get all invalidati
     await client.exchange('LEASE.PUSHES 1', `-ERR ${most} 1\r\n`);
     await client.exchange('LEASE.PUSHES -1', `-ERR ${most} -1\r\n`);
     await client.exchange('LEASE.PUSHES x', '-ERR value is not an integer or out of range\r\n');
-    await client.exchange('LEASE.PUSHES 0 0', '-ERR syntax error\r\n');
+    await client.exchange('LEASE.PUSHES 0 k', '-ERR value is not an integer or out of range\r\n');
     await client.exchange('LEASE.PUSHES 0', ':0\r\n');
   });
 });
@@ -386,8 +344,6 @@ for (const eviction of ['lru', 's3fifo'] as const) {
     await withWorld(body, { maxMemoryBytes: 8 * 2 ** 20, eviction });
   });
 }
-
-const unleased = (key: string): string => `>3${invalid(key).slice(2)}$7\r\nnolease\r\n`;
 
 test('no delete waits for a key that was read after CLIENT CACHING NOLEASE, even if its reader is gone', async () => {
   await withWorld(async (world) => {

@@ -80,6 +80,8 @@ export class Tracking {
     readonly what: Invalidation;
     readonly isLeased: boolean;
   }[] = [];
+  /** The session whose current command has asked with KEEP to track its key. */
+  #keeper: Session | undefined;
 
   constructor(node: TrackingNode, tableBytes: number, random: Random) {
     this.#node = node;
@@ -165,29 +167,37 @@ export class Tracking {
    * Records how many invalidations a client has read, and returns the length of the read lease that it gets. For that time, it
    * may serve the values that it keeps, and replies to deletes wait for it.
    *
-   * @param wantedMs The length to grant if the client confirms its invalidations quickly enough.
+   * @param wantedMs The length to grant if the client confirms its invalidations quickly enough, or undefined for a heartbeat.
+   * @param mayGrant False if another node may change what was read here.
    */
-  confirm(session: Session, read: number, wantedMs: number, isOnDemand: boolean): number {
-    const { tracking, id } = session;
+  confirm(session: Session, read: number, wantedMs: number | undefined, mayGrant: boolean): number {
+    const { tracking, id, invalidations } = session;
     if (tracking === undefined) return 0;
     const { readLeases, clock } = this.#node;
     const confirmations = (tracking.confirmations ??= new Confirmations());
     const nowMs = clock.monotonicMs();
-    confirmations.isOnDemand = isOnDemand;
-    confirmations.confirmed(read, nowMs);
-    const leaseMs = wantedMs > 0 && confirmations.deserves(wantedMs, nowMs) ? wantedMs : 0;
+    const deservedMs =
+      wantedMs === undefined
+        ? confirmations.heartbeat(read, invalidations, nowMs)
+        : confirmations.request(read, wantedMs, nowMs);
+    const leaseMs = mayGrant ? deservedMs : 0;
     readLeases.heartbeat(id, read, leaseMs, nowMs);
     if (leaseMs > 0) this.#node.modes |= NodeMode.HOLDS_REPLIES;
     return leaseMs;
   }
 
-  /** Tracks the keys of the current command, as if CLIENT CACHING YES had preceded it. */
-  keep({ tracking }: Session): void {
-    if (tracking?.optIn === true) tracking.caching = 'yes';
+  /** Tracks the key of the current command. Unlike CLIENT CACHING YES, this does not extend to the rest of a transaction. */
+  keep(session: Session): void {
+    const { tracking } = session;
+    if (tracking === undefined || tracking.broadcast) return;
+    this.#keeper = session;
+    // The client may ask for its first read lease much later, and NOLOOP must not hide its deletes until then.
+    tracking.confirmations ??= new Confirmations();
   }
 
   remember(session: Session, command: CommandTraits, request: Request): void {
     const reader = this.readerOf(session);
+    this.#keeper = undefined;
     if (command.spec.keys === undefined || reader === undefined) return;
     const { block, starts, lengths } = request;
     const count = this.#keys.locate(command.spec, request);
@@ -199,8 +209,10 @@ export class Tracking {
   }
 
   /** Returns how the table lists the session for the keys of its current command, or undefined if they are not tracked. */
-  readerOf({ id, tracking }: Session): Reader | undefined {
+  readerOf(session: Session): Reader | undefined {
+    const { id, tracking } = session;
     if (tracking === undefined || tracking.broadcast) return undefined;
+    if (session === this.#keeper) return 2 * id + 1;
     const { optIn, optOut, caching } = tracking;
     if (caching === undefined ? optIn : optOut) return undefined;
     return caching === 'nolease' ? 2 * id : 2 * id + 1;
@@ -327,7 +339,7 @@ export class Tracking {
     if (confirmations !== undefined) {
       // A client with a read lease must find that it has missed what it redirected.
       if (target !== session) session.invalidations++;
-      isLeased &&= this.#expectConfirmation(session, confirmations, what) || !confirmations.isOnDemand;
+      isLeased &&= this.#expectConfirmation(session, confirmations, what);
     }
     if (target === undefined) {
       state.brokenRedirect = true;
@@ -351,7 +363,7 @@ export class Tracking {
     if (target.protocol === 3 && !isLeased) out.bulkText('nolease');
   }
 
-  /** Returns false if the session holds no read lease at the moment. */
+  /** Returns false if the client need not confirm the message. */
   #expectConfirmation(
     { id, invalidations }: Session,
     confirmations: Confirmations,
@@ -362,8 +374,7 @@ export class Tracking {
     let isAwaited = false;
     for (const key of what === 'everything' ? [undefined] : what)
       isAwaited = readLeases.pushed(id, key, invalidations, nowMs);
-    if (isAwaited) confirmations.awaited(invalidations, nowMs);
-    return isAwaited;
+    return confirmations.pushed(invalidations, isAwaited, nowMs);
   }
 
   #sayBroken(session: Session, redirect: number): void {

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { test } from 'vitest';
 import { clusterMutants, mutant, withMutants } from './mutants.js';
+import { shortLeaseMutants } from './read-lease-mutants.js';
 
 /** The sources, not dist/cluster. */
 const FOLDER = fileURLToPath(new URL('../../../../src/cluster', import.meta.url));
@@ -13,7 +14,9 @@ test('each rule has a test that fails without it', () => {
     path.endsWith('.test.ts'),
   );
   const text = tests.map((path) => readFileSync(join(FOLDER, path), 'utf8')).join();
-  const untested = Object.keys(clusterMutants).filter((name) => !text.includes(`'${name}'`));
+  const untested = Object.keys({ ...clusterMutants, ...shortLeaseMutants }).filter(
+    (name) => !text.includes(`'${name}'`),
+  );
   assert.deepEqual(untested, []);
 });
 

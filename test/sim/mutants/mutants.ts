@@ -5,7 +5,7 @@ import { registerMutants } from './consensus-mutants.js';
 import { type Mutants, withMutants } from './define-mutant.js';
 import { leaseMutants } from './lease-mutants.js';
 import { placementMutants } from './placement-mutants.js';
-import { readLeaseMutants } from './read-lease-mutants.js';
+import { readLeaseMutants, shortLeaseMutants } from './read-lease-mutants.js';
 import { replicationMutants } from './replication-mutants.js';
 import { replyWaitMutants } from './reply-wait-mutants.js';
 
@@ -22,7 +22,7 @@ export const clusterMutants: Mutants = {
 
 /** Calls `run` with the named mutant installed, that is, without its rule. */
 export function without<T>(name: string, run: () => T): T {
-  const found = clusterMutants[name] ?? placementMutants[name];
+  const found = clusterMutants[name] ?? placementMutants[name] ?? shortLeaseMutants[name];
   assert(found !== undefined, `there is no mutant '${name}'`);
   return withMutants([found], run);
 }

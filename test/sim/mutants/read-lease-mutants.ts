@@ -1,7 +1,7 @@
 /** The rules of read leases. docs/internals/cluster.md says what happens without each. */
-import { READ_LEASE_MS } from '#layers/base';
 import type { NodeLife } from '#layers/topology';
-import { READ_LEASE_GRACE_MS, ReadLeases } from '#src/cluster/lease/near-cache-read-leases.js';
+import { Confirmations } from '#src/cluster/lease/confirmations.js';
+import { ReadLeases } from '#src/cluster/lease/near-cache-read-leases.js';
 import type { ReplicationMessage } from '#src/cluster/replication/messages.js';
 import { PrimaryStream } from '#src/cluster/replication/primary-stream.js';
 import { ReplicaStream } from '#src/cluster/replication/replica-stream.js';
@@ -43,8 +43,8 @@ export const readLeaseMutants: Mutants = {
   'read-lease-without-drift': mutant(
     'a node counts longer than the lease lasts, since clocks drift',
     class extends ReadLeases {
-      protected override untilMs(...args: Parameters<ReadLeases['untilMs']>) {
-        return super.untilMs(...args) - READ_LEASE_GRACE_MS + READ_LEASE_MS;
+      protected override endOf(leaseMs: number, nowMs: number) {
+        return nowMs + leaseMs;
       }
     },
   ),
@@ -84,5 +84,36 @@ export const readLeaseMutants: Mutants = {
   'former-hot-keys-forgotten': mutant(
     'after a failover all writes wait for replicas, where clients may still read the former hot keys',
     always(SharedKeys, 'tookOver', undefined),
+  ),
+};
+
+/** These rules matter only if clients choose the length of their read leases, as they do in the world `leases`. */
+export const shortLeaseMutants: Mutants = {
+  'short-grant-shortens': mutant(
+    'a short read lease does not end an earlier, longer one',
+    always(ReadLeases, 'replaces', true),
+  ),
+  'confirmation-ends-lease': mutant(
+    'a read lease runs on if a later request is granted none',
+    class extends ReadLeases {
+      override heartbeat(connection: number, pushes: number, leaseMs: number, nowMs: number) {
+        super.heartbeat(connection, pushes, leaseMs, nowMs);
+        if (leaseMs === 0) this.released(connection);
+      }
+    },
+  ),
+  'nolease-during-lease': mutant(
+    'a client that holds a read lease is asked to confirm each push',
+    class extends Confirmations {
+      override pushed(number: number, isAwaited: boolean, nowMs: number) {
+        // A client that sends heartbeats is asked to confirm even the pushes that nothing waits for.
+        super.pushed(number, isAwaited, nowMs);
+        return super.pushed(number, false, nowMs);
+      }
+    },
+  ),
+  'lapsed-readers-awaited': mutant(
+    'a reply stops waiting for a frozen client when its own read lease ends, even if other readers have longer ones',
+    always(ReadLeases, 'forgetLapsed', undefined),
   ),
 };

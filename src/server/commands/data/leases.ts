@@ -73,6 +73,8 @@ export const leaseHandlers = {
       notify(session, request, 1, 'set');
       if (fill.expiry !== 0) notify(session, request, 1, 'expire');
       out.integer(1);
+      // Tracking accounts for the memory later. Doing it now could evict the value before its tags have been tracked.
+      if (node.tracking.readerOf(session) !== undefined) return;
     } else if (outcome !== 'too large') {
       if (outcome === 'stale') node.keyspace.changedStale(session, block, starts[1], lengths[1]);
       node.stats.leaseRefusals++;

@@ -26,10 +26,14 @@ export const nearCacheHandlers = {
     }
     const read = pushesArgument(session, request);
     if (read === undefined) return;
-    const wantedMs = hasLength ? msArgument(session, request, 2, 0, READ_LEASE_MS) : READ_LEASE_MS;
-    if (wantedMs === undefined || !addNearHits(session, request, hasLength ? 3 : 2)) return;
-    const leaseMs = node.tracking.confirm(session, read, isCurrent ? wantedMs : 0, hasLength);
-    if (!hasLength) return leaseMs > 0 ? out.integer(invalidations) : out.nil();
+    if (!hasLength) {
+      if (!addNearHits(session, request, 2)) return;
+      const isGranted = node.tracking.confirm(session, read, undefined, isCurrent) > 0;
+      return isGranted ? out.integer(invalidations) : out.nil();
+    }
+    const wantedMs = msArgument(session, request, 2, 0, READ_LEASE_MS);
+    if (wantedMs === undefined || !addNearHits(session, request, 3)) return;
+    const leaseMs = node.tracking.confirm(session, read, wantedMs, isCurrent);
     if (!isCurrent) return out.nil();
     out.array(2);
     out.integer(invalidations);
