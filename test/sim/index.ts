@@ -1,5 +1,6 @@
 export { type Checker, type Moment, Violation } from './checker.js';
 export { clusterExperiment } from './cluster/cluster-experiment.js';
+export { leasesExperiment } from './cluster/near/leases-experiment.js';
 export { resizeExperiment } from './cluster/resize/resize-experiment.js';
 export { MOVE_MARK } from './cluster/resize/resize-log.js';
 export { describeFault, FAULT_KINDS, type Fault, type FaultKind } from './faults.js';

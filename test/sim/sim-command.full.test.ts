@@ -79,7 +79,7 @@ test('wrong arguments are refused with a remedy, and --help lists the right ones
   for (const [words, error] of [
     [['--sedes', '3'], /sedes/],
     [['--seeds', 'many'], /--seeds is many: give a whole number, at least 1/],
-    [['--world', 'moon'], /there is no world 'moon': give one of cluster, resize, toy/],
+    [['--world', 'moon'], /there is no world 'moon': give one of cluster, resize, leases, toy/],
     [['--mutant', 'cat', '--world', 'toy'], /has no mutant 'cat': it has no-promise/],
     [['--without', 'rain'], /there is no fault 'rain': give one of cut/],
     [['--moves', '5', '--world', 'toy'], /the world toy moves no slots: use --moves with --world resize/],

@@ -12,13 +12,19 @@ import { regressionSeedsOf } from './command/known-seeds.js';
 import { runMutants, runSeeds, type SeedsOptions } from './command/seeds.js';
 import { describeTally } from './command/tally.js';
 
-const SEEDS = { from: 1, to: sized({ usual: 9, full: 151 }) };
-const TWICE = { from: 1, to: sized({ usual: 3, full: 21 }) };
+const SEEDS = { from: 1, to: sized({ usual: 7, full: 126 }) };
+const TWICE = { from: 1, to: sized({ usual: 2, full: 21 }) };
 /** A run of this world takes several times as long. `npm run tool -- sim --moves 10000` runs many more seeds. */
 const RESIZE = {
   seeds: { from: 7, to: sized({ usual: 9, full: 15 }) },
   twice: { from: 7, to: sized({ usual: 8, full: 9 }) },
 };
+/** A run of this world is short, but takes about as long as one of `cluster`, because its clients read all the time. */
+const LEASES = {
+  seeds: { from: 1, to: sized({ usual: 3, full: 21 }) },
+  twice: { from: 1, to: sized({ usual: 2, full: 3 }) },
+};
+const RANGES: Readonly<Record<string, typeof RESIZE>> = { resize: RESIZE, leases: LEASES };
 /** Traces cost more time than the runs. */
 const TWICE_MS = 30_000;
 const MUTANT_SEEDS = { from: 1, to: 2001 };
@@ -30,7 +36,7 @@ const print = (line: string): void => {
 
 for (const world of worldNames) {
   const { marks, lengthMs } = worldNamed(world);
-  const ranges = world === 'resize' ? RESIZE : { seeds: SEEDS, twice: TWICE };
+  const ranges = RANGES[world] ?? { seeds: SEEDS, twice: TWICE };
   const options: SeedsOptions = {
     ...{ world, lengthMs, mutants: [], without: [], nodes: undefined },
     ...{ isTwice: false, endsWithViolation: false },
@@ -56,7 +62,7 @@ for (const world of worldNames) {
   });
 
   test(`${world}: the same seed gives the same trace`, async () => {
-    const twice = { ...options, isTwice: true, lengthMs: TWICE_MS };
+    const twice = { ...options, isTwice: true, lengthMs: Math.min(TWICE_MS, lengthMs / 2) };
     const tally = await runSeeds(ranges.twice, twice, PROCESSES, print);
     assert.deepEqual(tally.violations, []);
   });

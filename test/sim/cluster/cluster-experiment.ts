@@ -159,6 +159,6 @@ export function clusterTrial(
     ],
     // At least three nodes vote, unless an operator changes that.
     maxLostDisks: clients.votersPermille > 0 ? 0 : 1,
-    clientsFail: hasNear,
+    clientsFail: hasNear || clients.hasShortLeases === true,
   };
 }

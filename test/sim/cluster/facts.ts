@@ -156,6 +156,35 @@ export type ClusterFact =
       /** The members of a collection. Only a read that ends at once reports them. */
       readonly members?: readonly string[];
     }
+  /** A node has received LEASE.PUSHES on one of its connections, and has granted a read lease of `leaseMs`, which may be 0. */
+  | {
+      readonly kind: 'read-lease';
+      readonly session: number;
+      readonly read: number;
+      readonly leaseMs: number;
+      readonly monotonicMs: number;
+    }
+  /** A node has sent a push that replies may wait for. Its number is infinite if the connection is closed. */
+  | {
+      readonly kind: 'push-awaited';
+      readonly session: number;
+      readonly number: number;
+      readonly key: string | undefined;
+      readonly monotonicMs: number;
+    }
+  /** For the longest read lease, replies may wait for clients that the node cannot reach. */
+  | { readonly kind: 'unknown-readers'; readonly monotonicMs: number }
+  /** The reply to a change of this key, or of all keys, still waits for near caches. */
+  | {
+      readonly kind: 'reply-waits';
+      readonly key: string | undefined;
+      readonly sinceMs: number;
+      readonly monotonicMs: number;
+    }
+  /** A client holds a read lease of at most `leaseMs`, and has had no hit for `idleMs`. */
+  | { readonly kind: 'holds-read-lease'; readonly leaseMs: number; readonly idleMs: number }
+  /** A client has received a push with `nolease`. */
+  | { readonly kind: 'unleased-push'; readonly holdsLease: boolean }
   /** A client may load the key and fill it with this token, until `endsMs` on the node's clock. */
   | { readonly kind: 'granted'; readonly key: string; readonly token: string; readonly endsMs: number }
   /** A fill was accepted; it is executed like other writes. */

@@ -6,7 +6,7 @@ import { mutantSeeds } from '../command/known-seeds.js';
 import { clusterMutants as mutantsOfClusterLayer } from '../mutants/mutants.js';
 import { UNNOTICED } from './model-mutants.js';
 
-const worlds = ['cluster', 'resize'].map(worldNamed);
+const worlds = ['cluster', 'resize', 'leases'].map(worldNamed);
 
 test('the lists of exempt mutants name only existing mutants', () => {
   for (const { mutants, unnoticed } of worlds)

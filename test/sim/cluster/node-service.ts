@@ -30,7 +30,7 @@ import {
 } from '#layers/topology';
 import type { HostClocks } from '../program.js';
 import { textHash } from '../random-streams.js';
-import type { ClusterFact, MoveCause } from './facts.js';
+import type { ClusterFact, MoveCause, ShardEpoch } from './facts.js';
 import { ALL_KEYS, hasSlot, type MapStore, type StoredTag, type Write } from './map-store.js';
 import {
   type ClientAnswer,
@@ -41,7 +41,7 @@ import {
 } from './messages.js';
 import type { NearAnswer, NearMessage, NearQuestion } from './near/messages.js';
 import { NodeHotKeys } from './near/node-hot-keys.js';
-import { NodeTracking, type TrackingStep } from './near/node-tracking.js';
+import { type NearWait, NodeTracking, type TrackingStep } from './near/node-tracking.js';
 import { NodeLoadLeases } from './node-load-leases.js';
 import { ReplicaReads, reportRead } from './replica-reads.js';
 import { NodeMoves } from './resize/node-moves.js';
@@ -87,8 +87,8 @@ interface Waiting {
   /** True if the reply promises the client that all in-sync replicas have the write. The checkers rely on this. */
   readonly byAll: boolean;
   readonly waitsForReplicas: boolean;
-  /** The number by which `ReadLeases` knows the wait for near caches, or 0 if there is none. */
-  readonly wait: number;
+  /** The wait for near caches, if there is one. */
+  readonly wait: NearWait | undefined;
 }
 
 type Done = Pick<Waiting, 'shard' | 'epoch' | 'offset' | 'write'>;
@@ -227,12 +227,15 @@ export class NodeService {
   ): void {
     const answer = (session: number, question: NearQuestion): NearAnswer | undefined => {
       if (question.kind === 'read') return this.#readForNear(session, question, step);
+      if (question.kind === 'fill') return this.#fillForNear(session, question, step);
+      if (question.kind === 'probe') return question;
       if (question.kind === 'end') {
         this.#tracking.end(session);
         return undefined;
       }
-      const { sentMs, pushes } = question;
       const isGranted = this.grantsReads(this.holdsLease(step));
+      if (question.kind === 'request') return this.#tracking.request(session, question, isGranted, step);
+      const { sentMs, pushes } = question;
       return { kind: 'beat', sentMs, count: this.#tracking.heartbeat(session, pushes, isGranted, step) };
     };
     this.#tracking.receive(client, message, answer, step);
@@ -422,10 +425,11 @@ export class NodeService {
     const { shard, epoch, offset, write, answer } = executed;
     const { replicas, nearCaches } = replyWaitRule.waitsFor(kind, 'primary');
     const waitsForReplicas = this.waitsForReplicas(replicas, write.key, findsNothing);
-    const wait = nearCaches === 'none' ? 0 : this.#tracking.waitFor(write.key, nearCaches === 'known', step);
+    const wait =
+      nearCaches === 'none' ? undefined : this.#tracking.waitFor(write.key, nearCaches === 'known', step);
     // This is what the client was promised, so it must not be derived from the rule that is being checked.
     const byAll = kind === 'invalidation';
-    if (waitsForReplicas || wait !== 0) {
+    if (waitsForReplicas || wait !== undefined) {
       this.#waiting.push({ ...executed, byAll, waitsForReplicas, wait });
       return undefined;
     }
@@ -438,6 +442,11 @@ export class NodeService {
   /** Returns whether a heartbeat is answered with a read lease. */
   protected grantsReads(isUnderLease: boolean): boolean {
     return isUnderLease;
+  }
+
+  /** Tracks the key of a fill with KEEP. */
+  protected keepFilled(session: number, key: string, step: ServiceStep): void {
+    this.#tracking.remember(session, key, step);
   }
 
   protected serves(shard: number | undefined): boolean {
@@ -500,17 +509,36 @@ export class NodeService {
     question: Extract<NearQuestion, { kind: 'read' }>,
     step: ServiceStep,
   ): NearAnswer {
-    const { key } = question;
-    const { copy } = this.#parts;
+    const { id, key, sentMs, keeps } = question;
     const owner = this.#slots?.ownerOf(slotOf(key));
     const primary = this.#topology?.shards.find((one) => one.id === owner)?.primary?.node;
     const isPrimary = this.#isHere(key) && this.holdsLease(step);
     const isUnderLease = isPrimary || this.#replicaReads.isExact(key, step);
     const value = isUnderLease ? this.#parts.store.read(key) : undefined;
-    if (isPrimary) this.#tracking.remember(session, key, step);
+    if (isPrimary && (value !== undefined || !keeps)) this.#tracking.remember(session, key, step);
     if (isUnderLease && !isPrimary) step.mark('replica-read');
-    const copyOf = { shard: copy.shard?.id ?? 0, epoch: copy.shard?.epoch ?? 0 };
-    return { ...question, copyOf, value, isUnderLease, mayKeep: isPrimary, primary };
+    const copyOf = this.#shardEpoch();
+    return { kind: 'read', id, key, sentMs, copyOf, value, isUnderLease, mayKeep: isPrimary, primary };
+  }
+
+  /** The reply to a fill waits for nobody, and promises nothing about other copies of the key. */
+  #fillForNear(
+    session: number,
+    { key, value, stamp }: Extract<NearQuestion, { kind: 'fill' }>,
+    step: ServiceStep,
+  ): NearAnswer {
+    const mayWrite = this.#isHere(key) && this.holdsLease(step) && this.#takesWrites(step);
+    const isAccepted = mayWrite && !this.#parts.store.entries.has(key);
+    if (isAccepted) {
+      this.#execute({ key, value }, step);
+      this.keepFilled(session, key, step);
+    }
+    return { kind: 'filled', key, value, stamp, copyOf: this.#shardEpoch(), isAccepted };
+  }
+
+  #shardEpoch(): ShardEpoch {
+    const { shard } = this.#parts.copy;
+    return { shard: shard?.id ?? 0, epoch: shard?.epoch ?? 0 };
   }
 
   #readHere(question: KeyQuestion, isUnderLease: boolean, step: ServiceStep): ClientAnswer {

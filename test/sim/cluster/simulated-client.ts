@@ -9,6 +9,7 @@ import type { ClusterFact } from './facts.js';
 import { LoadClient, type LoadShape } from './load-client.js';
 import { type ClientQuestion, type Envelope, isAnswer, isNear } from './messages.js';
 import { NearReader } from './near/near-reader.js';
+import { drawReader } from './near/on-demand-reader.js';
 import { drawTags, FanOutClient } from './resize/fan-out-client.js';
 import { Operator } from './resize/operator.js';
 import type { ResizeShape } from './resize/resize-experiment.js';
@@ -25,6 +26,8 @@ export interface ClientShape extends LoadShape {
   readonly burstPercent: number;
   /** It also keeps values near. */
   readonly hasNear: boolean;
+  /** True if most near caches ask for read leases on demand. */
+  readonly hasShortLeases?: boolean;
   /** If this is set, the client also uses tags and fan-outs, and c1 adds and removes shards. */
   readonly resize?: ResizeShape;
 }
@@ -67,7 +70,8 @@ export class SimulatedClient implements Life<Envelope, never, ClusterFact> {
     this.#ids = (Number.parseInt(host.id.slice(1), 10) * 1_000 + lives) * LIFE_VALUES;
     const nextId = (): number => ++this.#ids;
     this.#loads = new LoadClient(source, shape, this.#random, nodes, this.#life, nextId);
-    if (shape.hasNear) this.#near = new NearReader(this.#life, nodes, nextId);
+    if (shape.hasShortLeases) this.#near = drawReader(this.#life, nodes, nextId, this.#random);
+    else if (shape.hasNear) this.#near = new NearReader(this.#life, nodes, nextId);
     if (shape.resize === undefined) return;
     this.#fanOuts = new FanOutClient(this.#life, this.#random, nodes, shape.resize, nextId);
     if (host.id === 'c1') this.#operator = new Operator(this.#life, this.#random, nodes, shape.resize);

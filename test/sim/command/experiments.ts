@@ -2,6 +2,7 @@
 import {
   clusterExperiment,
   type Experiment,
+  leasesExperiment,
   leaseToy,
   type Outcome,
   type RunOptions,
@@ -38,7 +39,12 @@ function world<M, D, F>(experiment: Experiment<M, D, F>): SimWorld {
   };
 }
 
-const worlds: readonly SimWorld[] = [world(clusterExperiment), world(resizeExperiment), world(leaseToy)];
+const worlds: readonly SimWorld[] = [
+  world(clusterExperiment),
+  world(resizeExperiment),
+  world(leasesExperiment),
+  world(leaseToy),
+];
 
 export const worldNames: readonly string[] = worlds.map(({ name }) => name);
 

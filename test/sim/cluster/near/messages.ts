@@ -9,13 +9,49 @@ export const NEAR_KEYS: readonly string[] = ['k0', 'k1', 'k2', 'k3'];
 export type NearQuestion =
   /** LEASE.PUSHES. `sentMs`, on the clock of the client, comes back. */
   | { readonly kind: 'beat'; readonly sentMs: number; readonly pushes: number }
-  | { readonly kind: 'read'; readonly id: number; readonly key: string; readonly sentMs: number }
+  /** LEASE.PUSHES with a length. The number of the request and `sentMs` come back. */
+  | {
+      readonly kind: 'request';
+      readonly number: number;
+      readonly sentMs: number;
+      readonly pushes: number;
+      readonly wantedMs: number;
+    }
+  /** LEASE.GET. With `keeps`, the key is tracked only if it has a value. */
+  | {
+      readonly kind: 'read';
+      readonly id: number;
+      readonly key: string;
+      readonly sentMs: number;
+      readonly keeps: boolean;
+    }
+  /** LEASE.FILL with KEEP. It has no token, and is accepted if the key is missing. The client's stamp comes back. */
+  | { readonly kind: 'fill'; readonly key: string; readonly value: number; readonly stamp: number }
+  /** This stands for the acknowledgements and keep-alive probes of TCP. It has no effect on read leases. */
+  | { readonly kind: 'probe' }
   /** The client serves nothing more that came over this connection, and closes it. */
   | { readonly kind: 'end' };
 
 export type NearAnswer =
   /** `count`: the pushes so far; undefined if the node grants no lease. */
   | { readonly kind: 'beat'; readonly sentMs: number; readonly count: number | undefined }
+  /** `count` is undefined if the node lacks its write lease. */
+  | {
+      readonly kind: 'grant';
+      readonly number: number;
+      readonly sentMs: number;
+      readonly count: number | undefined;
+      readonly leaseMs: number;
+    }
+  | {
+      readonly kind: 'filled';
+      readonly key: string;
+      readonly value: number;
+      readonly stamp: number;
+      readonly copyOf: ShardEpoch;
+      readonly isAccepted: boolean;
+    }
+  | { readonly kind: 'probe' }
   | {
       readonly kind: 'read';
       readonly id: number;
@@ -31,8 +67,8 @@ export type NearAnswer =
     }
   /** The hot keys that may be read from these replicas. */
   | { readonly kind: 'copies'; readonly keys: readonly string[]; readonly replicas: readonly NodeId[] }
-  /** The key has changed; without a key, everything. */
-  | { readonly kind: 'push'; readonly key: string | undefined };
+  /** The key has changed; without a key, everything. `isLeased` is false if the push carries `nolease`. */
+  | { readonly kind: 'push'; readonly key: string | undefined; readonly isLeased: boolean };
 
 export type NearMessage =
   | {

@@ -5,7 +5,8 @@
  *   near value whose lease lasts ──> served
  *   else ──> a node answers ──> decoded for a while ──> enters the near cache, if the primary allows that and its stamp is valid
  *
- * It also reads the hot keys among them from replicas, as a client without a near cache does.
+ * It also reads the hot keys among them from replicas, as a client without a near cache does. It renews its read leases with
+ * heartbeats, as version 0.1.0 of the library does. on-demand-reader.ts overrides that.
  */
 import { HolderClock, Random, ReadLease } from '#layers/base';
 import type { NodeId } from '#layers/topology';
@@ -30,7 +31,7 @@ const PRIMARY_PERCENT = 5;
 /** Share of the reads at replicas that are followed by a write there. It succeeds if that replica has just been promoted. */
 const WRITE_PERCENT = 10;
 
-type ReaderEffects = Effects<Envelope, never, ClusterFact>;
+export type ReaderEffects = Effects<Envelope, never, ClusterFact>;
 
 export interface NearConnection {
   readonly id: string;
@@ -45,7 +46,7 @@ export interface NearConnection {
   beatMs: number;
 }
 
-interface ReadValue {
+export interface ReadValue {
   readonly value: number;
   readonly copyOf: ShardEpoch;
   readonly connection: NearConnection;
@@ -60,11 +61,11 @@ interface Decoding extends ReadValue {
 export class NearReader {
   readonly #life: string;
   /** Its own, so that the rest of the client does the same as without near values. */
-  readonly #random: Random;
+  protected readonly random: Random;
   readonly #nodes: readonly NodeId[];
-  readonly #nextId: () => number;
-  readonly #clock = new HolderClock();
-  readonly #near = new NearCache<ReadValue>(MIN_NEAR_BYTES);
+  protected readonly nextId: () => number;
+  protected readonly clock = new HolderClock();
+  protected readonly near = new NearCache<ReadValue>(MIN_NEAR_BYTES);
   readonly #hot = new KnownHotKeys();
   /** By node; undefined until `#connectMs`. */
   protected readonly connections: (NearConnection | undefined)[];
@@ -77,35 +78,37 @@ export class NearReader {
   readonly #pauseMs: number;
   readonly #changePauseMs: number;
   /** It confirms pushes only with the next heartbeat. */
-  readonly #isSlow: boolean;
+  protected readonly isSlow: boolean;
+  /** True if its reads carry KEEP. */
+  protected readonly keeps: boolean = false;
   #connected = 0;
 
   constructor(life: string, nodes: readonly NodeId[], nextId: () => number) {
     this.#life = life;
-    this.#random = new Random(textHash(life));
+    this.random = new Random(textHash(life));
     this.#nodes = nodes;
-    this.#nextId = nextId;
+    this.nextId = nextId;
     this.connections = nodes.map(() => undefined);
     this.#connectMs = nodes.map(() => 0);
-    this.#pauseMs = 20 + this.#random.below(200);
-    this.#changePauseMs = pick(this.#random, [100, 300, 2_000]);
-    this.#isSlow = this.#random.below(10) === 0;
+    this.#pauseMs = 20 + this.random.below(200);
+    this.#changePauseMs = pick(this.random, [100, 300, 2_000]);
+    this.isSlow = this.random.below(10) === 0;
   }
 
   tick({ monotonicMs, wallMs }: HostClocks, effects: ReaderEffects): void {
-    const nowMs = this.#clock.now(monotonicMs, wallMs);
+    const nowMs = this.clock.now(monotonicMs, wallMs);
     // After a pause, reads come before anything that has arrived.
     for (const key of NEAR_KEYS) {
-      this.#readNear(key, nowMs, effects);
+      this.readNear(key, nowMs, effects);
       this.#readHot(key, nowMs, effects);
     }
     this.#endDecoding(nowMs);
     for (const node of this.#nodes.keys()) this.#maintain(node, nowMs, effects);
     if (nowMs >= this.#changeMs) this.#change(nowMs, effects);
     if (nowMs < this.#readMs) return;
-    this.#readMs = nowMs + this.#random.below(this.#pauseMs);
-    const key = pick(this.#random, NEAR_KEYS);
-    if (!this.#readNear(key, nowMs, effects)) this.#ask(key, nowMs, effects);
+    this.#readMs = nowMs + this.random.below(this.#pauseMs);
+    const key = pick(this.random, NEAR_KEYS);
+    if (!this.readNear(key, nowMs, effects)) this.fetch(key, nowMs, effects);
   }
 
   receive(
@@ -114,9 +117,9 @@ export class NearReader {
     { monotonicMs, wallMs }: HostClocks,
     effects: ReaderEffects,
   ): void {
-    const nowMs = this.#clock.now(monotonicMs, wallMs);
+    const nowMs = this.clock.now(monotonicMs, wallMs);
     // Whatever woke the process, it may read first.
-    this.#readNear(pick(this.#random, NEAR_KEYS), nowMs, effects);
+    this.readNear(pick(this.random, NEAR_KEYS), nowMs, effects);
     const connection = this.connections.find((one) => one?.id === message.connection);
     if (connection === undefined) return;
     connection.life ??= life;
@@ -127,8 +130,22 @@ export class NearReader {
     const { pushes } = connection.lease;
     connection.heardMs = nowMs;
     for (const answer of connection.stream.take(message.segment))
-      this.#take(connection, answer, nowMs, effects);
-    if (connection.lease.pushes > pushes && !this.#isSlow) this.#beat(connection, nowMs, effects);
+      this.take(connection, answer, nowMs, effects);
+    if (connection.lease.pushes > pushes && !this.isSlow) this.confirm(connection, nowMs, effects);
+  }
+
+  /** Called after pushes have been read. */
+  protected confirm(connection: NearConnection, nowMs: number, effects: ReaderEffects): void {
+    this.#beat(connection, nowMs, effects);
+  }
+
+  /** Called at each tick for each open connection. */
+  protected keepAlive(connection: NearConnection, nowMs: number, effects: ReaderEffects): void {
+    if (nowMs - connection.beatMs >= BEAT_MS) this.#beat(connection, nowMs, effects);
+  }
+
+  protected invalidate(key: string): void {
+    this.near.invalidate(key);
   }
 
   protected holds({ connection }: ReadValue, nowMs: number): boolean {
@@ -145,19 +162,19 @@ export class NearReader {
   }
 
   protected stamp(): number {
-    return this.#near.stamp();
+    return this.near.stamp();
   }
 
   /** The connection to this node is over, so nothing will say that its values have changed. */
   protected drop(node: number): void {
-    this.#near.flushNode(node);
+    this.near.flushNode(node);
   }
 
   /** Returns whether there was a valid near value. */
-  #readNear(key: string, nowMs: number, effects: ReaderEffects): boolean {
-    const near = this.#near.get(key, nowMs);
+  protected readNear(key: string, nowMs: number, effects: ReaderEffects): boolean {
+    const near = this.near.get(key, nowMs);
     if (near === undefined || !this.holds(near, nowMs)) return false;
-    const id = this.#nextId();
+    const id = this.nextId();
     effects.mark('near-hit');
     effects.report({ kind: 'read-began', id, key });
     effects.report({ kind: 'read', id, key, value: near.value, isUnderLease: true, copyOf: near.copyOf });
@@ -168,46 +185,52 @@ export class NearReader {
     const primary = this.#hot.primaryOf(key);
     const connection = primary === undefined ? undefined : this.connections[primary];
     if (connection === undefined) return;
-    if (this.#random.below(100) < PRIMARY_PERCENT) this.#read(connection, key, nowMs, effects);
+    if (this.random.below(100) < PRIMARY_PERCENT) this.#read(connection, key, nowMs, effects);
     if (!this.#hot.mayReadReplicas(connection.node, nowMs)) return;
-    const id = this.#nextId();
+    const id = this.nextId();
     effects.report({ kind: 'read-began', id, key });
     const send = (body: Envelope['body']): void =>
-      effects.send(pick(this.#random, connection.replicas), { life: this.#life, body });
+      effects.send(pick(this.random, connection.replicas), { life: this.#life, body });
     send({ kind: 'client/read-copy', id, key });
-    if (this.#random.below(100) >= WRITE_PERCENT) return;
-    const value = this.#nextId();
+    if (this.random.below(100) >= WRITE_PERCENT) return;
+    const value = this.nextId();
     send({ kind: 'client/write', id: value, key, value, needsAll: false });
   }
 
   /** Nobody waits for the answer: the checkers see when the node gives it. */
   #change(nowMs: number, effects: ReaderEffects): void {
-    this.#changeMs = nowMs + this.#random.below(this.#changePauseMs);
-    const key = pick(this.#random, NEAR_KEYS);
+    this.#changeMs = nowMs + this.random.below(this.#changePauseMs);
+    const key = pick(this.random, NEAR_KEYS);
     const primary = this.#primaries.get(key);
     if (primary === undefined) return;
-    const id = this.#nextId();
-    const isDelete = this.#random.below(2) === 0;
+    const id = this.nextId();
+    const isDelete = this.random.below(2) === 0;
     const body = isDelete
       ? ({ kind: 'client/delete', id, key } as const)
-      : ({ kind: 'client/write', id, key, value: id, needsAll: this.#random.below(2) === 0 } as const);
+      : ({ kind: 'client/write', id, key, value: id, needsAll: this.random.below(2) === 0 } as const);
     this.#transmit(primary, body, effects);
   }
 
-  #ask(key: string, nowMs: number, effects: ReaderEffects): void {
-    const isAnywhere = this.#random.below(2) === 0;
+  /** Reads a key from its primary, or from any node. */
+  protected fetch(key: string, nowMs: number, effects: ReaderEffects): void {
+    const isAnywhere = this.random.below(2) === 0;
     const primary = isAnywhere ? undefined : this.#primaries.get(key);
-    const connection = this.connections[primary ?? this.#random.below(this.#nodes.length)];
+    const connection = this.connections[primary ?? this.random.below(this.#nodes.length)];
     if (connection !== undefined) this.#read(connection, key, nowMs, effects);
   }
 
   #read(connection: NearConnection, key: string, nowMs: number, effects: ReaderEffects): void {
-    const id = this.#nextId();
+    const id = this.nextId();
     effects.report({ kind: 'read-began', id, key });
-    this.#send(connection, { kind: 'read', id, key, sentMs: nowMs }, nowMs, effects);
+    this.send(connection, { kind: 'read', id, key, sentMs: nowMs, keeps: this.keeps }, nowMs, effects);
   }
 
-  #take(connection: NearConnection, answer: NearAnswer, nowMs: number, effects: ReaderEffects): void {
+  protected take(
+    connection: NearConnection,
+    answer: NearAnswer,
+    nowMs: number,
+    effects: ReaderEffects,
+  ): void {
     switch (answer.kind) {
       case 'beat':
         this.answered(connection, answer.sentMs, answer.count, nowMs);
@@ -217,8 +240,8 @@ export class NearReader {
         this.#hot.learn(connection.node, answer.keys);
         return;
       case 'push':
-        if (answer.key === undefined) this.#near.flushNode(connection.node);
-        else this.#near.invalidate(answer.key);
+        if (answer.key === undefined) this.near.flushNode(connection.node);
+        else this.invalidate(answer.key);
         connection.lease.pushed();
         return;
       case 'read': {
@@ -229,7 +252,7 @@ export class NearReader {
         if (node >= 0) this.#primaries.set(key, node);
         if (mayKeep) this.#hot.answered(connection.node, sentMs);
         if (value === undefined || !mayKeep) return;
-        const untilMs = nowMs + this.#random.below(MAX_DECODE_MS);
+        const untilMs = nowMs + this.random.below(MAX_DECODE_MS);
         this.#decoding.push({ key, value, copyOf, connection, stamp: this.stamp(), untilMs });
       }
     }
@@ -239,15 +262,15 @@ export class NearReader {
     this.#decoding = this.#decoding.filter((one) => {
       if (nowMs < one.untilMs) return true;
       const { key, value, copyOf, connection, stamp } = one;
-      const entry = {
-        handle: { value, copyOf, connection },
-        valueBytes: 8,
-        node: connection.node,
-        freshUntilMs: Number.POSITIVE_INFINITY,
-      };
-      this.#near.enter(key, entry, stamp, nowMs);
+      this.enter(key, { value, copyOf, connection }, stamp, nowMs);
       return false;
     });
+  }
+
+  protected enter(key: string, handle: ReadValue, stamp: number, nowMs: number): void {
+    const { node } = handle.connection;
+    const entry = { handle, valueBytes: 8, node, freshUntilMs: Number.POSITIVE_INFINITY };
+    this.near.enter(key, entry, stamp, nowMs);
   }
 
   #maintain(node: number, nowMs: number, effects: ReaderEffects): void {
@@ -258,13 +281,13 @@ export class NearReader {
       this.#leave(connection, nowMs);
       return;
     }
-    if (this.#random.below(1000) < CLOSE_PERMILLE) {
+    if (this.random.below(1000) < CLOSE_PERMILLE) {
       this.#leave(connection, nowMs);
       // Otherwise the node hears of it later.
-      if (this.#random.below(2) === 0) this.#send(connection, { kind: 'end' }, nowMs, effects);
+      if (this.random.below(2) === 0) this.send(connection, { kind: 'end' }, nowMs, effects);
       return;
     }
-    if (nowMs - connection.beatMs >= BEAT_MS) this.#beat(connection, nowMs, effects);
+    this.keepAlive(connection, nowMs, effects);
     const segment = stream.again(nowMs);
     if (segment !== undefined)
       this.#transmit(node, { kind: 'near/question', connection: id, segment }, effects);
@@ -289,7 +312,7 @@ export class NearReader {
   #leave(connection: NearConnection, nowMs: number): void {
     const { node, lease } = connection;
     this.connections[node] = undefined;
-    this.#connectMs[node] = nowMs + this.#random.below(CONNECT_MS);
+    this.#connectMs[node] = nowMs + this.random.below(CONNECT_MS);
     lease.end();
     this.#hot.learn(node, []);
     this.drop(node);
@@ -298,10 +321,15 @@ export class NearReader {
   #beat(connection: NearConnection, nowMs: number, effects: ReaderEffects): void {
     connection.beatMs = nowMs;
     const { pushes } = connection.lease;
-    this.#send(connection, { kind: 'beat', sentMs: nowMs, pushes }, nowMs, effects);
+    this.send(connection, { kind: 'beat', sentMs: nowMs, pushes }, nowMs, effects);
   }
 
-  #send(connection: NearConnection, question: NearQuestion, nowMs: number, effects: ReaderEffects): void {
+  protected send(
+    connection: NearConnection,
+    question: NearQuestion,
+    nowMs: number,
+    effects: ReaderEffects,
+  ): void {
     const { id, node, stream } = connection;
     const segment = stream.next(question, nowMs);
     this.#transmit(node, { kind: 'near/question', connection: id, segment }, effects);

@@ -7,10 +7,11 @@
  */
 
 import { Random, READ_LEASE_MS } from '#layers/base';
-import { ReadLeases } from '#layers/cluster';
+import { Confirmations, ReadLeases } from '#layers/cluster';
 import type { NodeId } from '#layers/topology';
 import type { HostClocks } from '../../program.js';
 import { textHash } from '../../random-streams.js';
+import type { ClusterFact } from '../facts.js';
 import { hasSlot } from '../map-store.js';
 import type { NearAnswer, NearMessage, NearQuestion } from './messages.js';
 import { ReliableStream } from './reliable-stream.js';
@@ -19,6 +20,8 @@ import { ReliableStream } from './reliable-stream.js';
 const MAX_KEYS = 3;
 /** Share of pushes at which the connection breaks, so that the push is lost. */
 const BREAK_PERCENT = 8;
+/** The share of the pushes with `nolease` that are lost although the connection stays open. */
+const LOSS_PERCENT = 5;
 /** The client may hear of it so much later: the lease is over before. */
 const HALF_OPEN_MS = 1_000;
 const SILENT_MS = 2_000;
@@ -26,6 +29,7 @@ const SILENT_MS = 2_000;
 export interface TrackingStep {
   readonly clocks: HostClocks;
   mark(name: string): void;
+  report(fact: ClusterFact): void;
   tell(client: NodeId, message: NearMessage): void;
 }
 
@@ -35,9 +39,19 @@ interface Session {
   readonly connection: string;
   readonly stream: ReliableStream<NearAnswer, NearQuestion>;
   pushes: number;
+  /** This is undefined until the client asks for a read lease on demand. Heartbeats are never refused for being slow. */
+  confirmations?: Confirmations;
   /** The hot keys and replicas that it was told last, joined. */
   hotKeys: string;
   heardMs: number;
+}
+
+/** What a reply waits for. */
+export interface NearWait {
+  /** The number by which `ReadLeases` knows the wait. */
+  readonly number: number;
+  readonly key: string | undefined;
+  readonly sinceMs: number;
 }
 
 export class NodeTracking {
@@ -103,9 +117,31 @@ export class NodeTracking {
   }
 
   /** Returns the count for the answer to a heartbeat. */
-  heartbeat(id: number, pushes: number, isGranted: boolean, { clocks }: TrackingStep): number | undefined {
-    this.#leases.heartbeat(id, pushes, isGranted ? READ_LEASE_MS : 0, this.now(clocks));
+  heartbeat(id: number, pushes: number, isGranted: boolean, step: TrackingStep): number | undefined {
+    this.#grant(id, pushes, isGranted ? READ_LEASE_MS : 0, step);
     return isGranted ? this.#byId.get(id)?.pushes : undefined;
+  }
+
+  /** Answers a request for a read lease on demand. */
+  request(
+    id: number,
+    { number, sentMs, pushes, wantedMs }: Extract<NearQuestion, { kind: 'request' }>,
+    mayGrant: boolean,
+    step: TrackingStep,
+  ): NearAnswer | undefined {
+    const session = this.#byId.get(id);
+    if (session === undefined) return undefined;
+    session.confirmations ??= new Confirmations();
+    const deservedMs = session.confirmations.request(pushes, wantedMs, this.now(step.clocks));
+    if (deservedMs < wantedMs) step.mark('slow-reader');
+    const leaseMs = mayGrant ? deservedMs : 0;
+    this.#grant(id, pushes, leaseMs, step);
+    return { kind: 'grant', number, sentMs, count: mayGrant ? session.pushes : undefined, leaseMs };
+  }
+
+  #grant(session: number, read: number, leaseMs: number, { clocks, report }: TrackingStep): void {
+    this.#leases.heartbeat(session, read, leaseMs, this.now(clocks));
+    report({ kind: 'read-lease', session, read, leaseMs, monotonicMs: clocks.monotonicMs });
   }
 
   /** The client serves nothing more that came over this connection. */
@@ -123,12 +159,16 @@ export class NodeTracking {
   }
 
   /** For `isSettled`: what the reply to a change of the key waits for. `knownOnly`: not for leases of former epochs. */
-  waitFor(key: string, knownOnly: boolean, { clocks }: TrackingStep): number {
-    return this.#leases.waitFor(hasSlot(key) ? [key] : undefined, this.now(clocks), knownOnly);
+  waitFor(key: string, knownOnly: boolean, { clocks }: TrackingStep): NearWait | undefined {
+    const keys = hasSlot(key) ? [key] : undefined;
+    const number = this.#leases.waitFor(keys, this.now(clocks), knownOnly);
+    return number === 0 ? undefined : { number, key: keys?.[0], sinceMs: clocks.monotonicMs };
   }
 
-  isSettled(wait: number, { clocks }: TrackingStep): boolean {
-    return this.#leases.isSettled(wait, this.now(clocks));
+  isSettled(wait: NearWait | undefined, { clocks, report }: TrackingStep): boolean {
+    if (wait === undefined || this.#leases.isSettled(wait.number, this.now(clocks))) return true;
+    report({ kind: 'reply-waits', key: wait.key, sinceMs: wait.sinceMs, monotonicMs: clocks.monotonicMs });
+    return false;
   }
 
   /** The clock for leases. */
@@ -166,7 +206,8 @@ export class NodeTracking {
   }
 
   /** Clients and replicas may still hold read leases from another primary. */
-  awaitFormerLeases({ clocks }: TrackingStep): void {
+  awaitFormerLeases({ clocks, report }: TrackingStep): void {
+    report({ kind: 'unknown-readers', monotonicMs: clocks.monotonicMs });
     this.#leases.begin(this.now(clocks));
   }
 
@@ -179,10 +220,17 @@ export class NodeTracking {
   #push(id: number, key: string | undefined, step: TrackingStep): void {
     const session = this.#byId.get(id);
     if (session !== undefined) session.pushes++;
-    this.#leases.pushed(id, key, session?.pushes ?? 0, this.now(step.clocks));
+    const nowMs = this.now(step.clocks);
+    const isAwaited = this.#leases.pushed(id, key, session?.pushes ?? 0, nowMs);
+    if (isAwaited) {
+      const number = session?.pushes ?? Number.POSITIVE_INFINITY;
+      step.report({ kind: 'push-awaited', session: id, number, key, monotonicMs: step.clocks.monotonicMs });
+    }
     if (session === undefined) return;
-    if (this.#random.below(100) < BREAK_PERCENT) this.#close(session, step);
-    else this.#send(session, { kind: 'push', key }, step);
+    const isLeased = session.confirmations?.pushed(session.pushes, isAwaited, nowMs) ?? true;
+    if (!isLeased && this.#random.below(100) < LOSS_PERCENT) step.mark('push-lost');
+    else if (this.#random.below(100) < BREAK_PERCENT) this.#close(session, step);
+    else this.#send(session, { kind: 'push', key, isLeased }, step);
   }
 
   #close(session: Session, step: TrackingStep): void {

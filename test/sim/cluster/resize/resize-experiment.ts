@@ -2,7 +2,7 @@
 
 import type { AgentState, MoveOptions } from '#layers/cluster';
 import { moveDefaults } from '#layers/cluster';
-import type { Experiment, TrialSetup } from '../../program.js';
+import type { Experiment, Trial, TrialSetup } from '../../program.js';
 import { pick } from '../../random-streams.js';
 import { AllowedMoves } from '../checkers/allowed-moves.js';
 import { FanOutsHold } from '../checkers/fan-outs-hold.js';
@@ -96,65 +96,72 @@ export const resizeExperiment: Experiment<Envelope, AgentState, ClusterFact> = {
     mostDurationMs: Math.min(settings.mostDurationMs, 4_000),
   }),
 
-  begin(setup: TrialSetup) {
-    const { random, nodes } = setup;
-    const replicasPerShard = pick(random, nodes.length < 6 ? [0, 1, 1, 1, 1] : [1, 1, 1, 2]);
-    const mostShards = Math.floor(nodes.length / (1 + replicasPerShard));
-    // The clients are calmer than in `cluster`, so that most of the time goes to moves.
-    const clients = {
-      ...drawClients(random),
-      pauseMs: 50 + random.below(400),
-      burstPercent: pick(random, [0, 0, 10]),
-      loadPauseMs: 500 + random.below(2_000),
-    };
-    const resizing: Omit<ResizeShape, 'fetchesFirst' | 'uncheckedShare'> = {
-      log: new ResizeLog(),
-      // The windows count writes. The waits are shorter than in the product, so that a run has many moves.
-      moveOptions: {
-        ...moveDefaults,
-        newShardMs: pick(random, [0, 0, 2_000]),
-        coldStepMs: pick(random, [0, 200]),
-        drainedShardMs: pick(random, [0, 0, 1_000]),
-        windowBytes: pick(random, [16, 64]),
-        // These windows are so small that they stop the copy all the time, which is all that a time limit would do.
-        maxUnconfirmedMs: Number.POSITIVE_INFINITY,
-      },
-      habits: {
-        mostShards,
-        coldShare: pick(random, [0, 0.1, 0.3, 0.5]),
-        impatientShare: pick(random, [0, 0.05, 0.3]),
-      },
-      keys: Array.from({ length: clients.keys }, (_, index) => `k${index}`),
-      tagPercent: pick(random, [10, 30, 60]),
-      fanOutPauseMs: pick(random, [4_000, 15_000, 60_000]),
-      meddling: pick(random, [0.02, 0.1, 0.2]),
-    };
-    const shape = {
-      shards: 1 + random.below(mostShards),
-      replicasPerShard,
-      forgets: random.below(4) > 0,
-      keepsAddress: random.below(2) > 0,
-      hasHotKeys: random.below(4) === 0,
-      resize: {
-        ...resizing,
-        fetchesFirst: random.below(3) === 2,
-        uncheckedShare: pick(random, [0, 0.05, 0.5]),
-      },
-    };
-    const trial = clusterTrial(setup, shape, clients);
-    const checkers = [
-      new MovesKeepValues(),
-      new FanOutsHold(),
-      new UncheckedTagsHold(resizing.moveOptions.newShardMs),
-      new AllowedMoves(),
-      new ResizeCompletes(HEALED_MS),
-    ];
-    return {
-      ...trial,
-      checkers: [...trial.checkers, ...checkers],
-      onHeal: () => {
-        resizing.log.isHealed = true;
-      },
-    };
-  },
+  begin: (setup) => resizeTrial(setup, { hasShortLeases: false }),
 };
+
+/** Returns the nodes, the clients and the checkers of one run. */
+export function resizeTrial(
+  setup: TrialSetup,
+  { hasShortLeases }: { readonly hasShortLeases: boolean },
+): Trial<Envelope, AgentState, ClusterFact> {
+  const { random, nodes } = setup;
+  const replicasPerShard = pick(random, nodes.length < 6 ? [0, 1, 1, 1, 1] : [1, 1, 1, 2]);
+  const mostShards = Math.floor(nodes.length / (1 + replicasPerShard));
+  // The clients are calmer than in `cluster`, so that most of the time goes to moves.
+  const clients = {
+    ...drawClients(random),
+    pauseMs: 50 + random.below(400),
+    burstPercent: pick(random, [0, 0, 10]),
+    loadPauseMs: 500 + random.below(2_000),
+    hasShortLeases,
+  };
+  const resizing: Omit<ResizeShape, 'fetchesFirst' | 'uncheckedShare'> = {
+    log: new ResizeLog(),
+    // The windows count writes. The waits are shorter than in the product, so that a run has many moves.
+    moveOptions: {
+      ...moveDefaults,
+      newShardMs: pick(random, [0, 0, 2_000]),
+      coldStepMs: pick(random, [0, 200]),
+      drainedShardMs: pick(random, [0, 0, 1_000]),
+      windowBytes: pick(random, [16, 64]),
+      // These windows are so small that they stop the copy all the time, which is all that a time limit would do.
+      maxUnconfirmedMs: Number.POSITIVE_INFINITY,
+    },
+    habits: {
+      mostShards,
+      coldShare: pick(random, [0, 0.1, 0.3, 0.5]),
+      impatientShare: pick(random, [0, 0.05, 0.3]),
+    },
+    keys: Array.from({ length: clients.keys }, (_, index) => `k${index}`),
+    tagPercent: pick(random, [10, 30, 60]),
+    fanOutPauseMs: pick(random, [4_000, 15_000, 60_000]),
+    meddling: pick(random, [0.02, 0.1, 0.2]),
+  };
+  const shape = {
+    shards: 1 + random.below(mostShards),
+    replicasPerShard,
+    forgets: random.below(4) > 0,
+    keepsAddress: random.below(2) > 0,
+    hasHotKeys: random.below(4) === 0,
+    resize: {
+      ...resizing,
+      fetchesFirst: random.below(3) === 2,
+      uncheckedShare: pick(random, [0, 0.05, 0.5]),
+    },
+  };
+  const trial = clusterTrial(setup, shape, clients);
+  const checkers = [
+    new MovesKeepValues(),
+    new FanOutsHold(),
+    new UncheckedTagsHold(resizing.moveOptions.newShardMs),
+    new AllowedMoves(),
+    new ResizeCompletes(HEALED_MS),
+  ];
+  return {
+    ...trial,
+    checkers: [...trial.checkers, ...checkers],
+    onHeal: () => {
+      resizing.log.isHealed = true;
+    },
+  };
+}
