@@ -127,13 +127,17 @@ test('a client that asks but does not read gets no read lease until it has read,
   assert.equal(client.pauseMs(), 1_000);
 });
 
-testRule('nolease-during-lease', 'only the pushes during a read lease must be confirmed, and are timed', () => {
-  const client = new Client();
-  assert.equal(client.push(false), false);
-  client.nowMs += 10_000;
-  assert.equal(client.ask(), LEASE_MS);
-  assert.equal(client.push(true), true);
-});
+testRule(
+  'nolease-during-lease',
+  'only the pushes during a read lease must be confirmed, and are timed',
+  () => {
+    const client = new Client();
+    assert.equal(client.push(false), false);
+    client.nowMs += 10_000;
+    assert.equal(client.ask(), LEASE_MS);
+    assert.equal(client.push(true), true);
+  },
+);
 
 test('a client that sends heartbeats must confirm every push, and is never paused', () => {
   const client = new Client();

@@ -7,7 +7,17 @@ import { type AddressInfo, createServer } from 'node:net';
 import { test } from 'vitest';
 import { fixSeeds } from '../fixed-seeds.testkit.js';
 import { eventually, resp3, type TestClient } from '../test-client.testkit.js';
-import { ALL_INVALID, GRACE_MS, invalid, OK, reads, unleased, type World, waits, withWorld } from './read-leases.testkit.js';
+import {
+  ALL_INVALID,
+  GRACE_MS,
+  invalid,
+  OK,
+  reads,
+  unleased,
+  type World,
+  waits,
+  withWorld,
+} from './read-leases.testkit.js';
 
 test('a delete is answered when all clients that may have the key have confirmed it, and delays nobody else', async () => {
   await withWorld(async (world) => {

@@ -4,7 +4,8 @@ import { eventually, resp3, type TestClient, type TestNode, withNode } from '../
 
 export const OK = '+OK\r\n';
 export const GRACE_MS = 573;
-export const invalid = (key: string): string => `>2\r\n$10\r\ninvalidate\r\n*1\r\n$${key.length}\r\n${key}\r\n`;
+export const invalid = (key: string): string =>
+  `>2\r\n$10\r\ninvalidate\r\n*1\r\n$${key.length}\r\n${key}\r\n`;
 export const unleased = (key: string): string => `>3${invalid(key).slice(2)}$7\r\nnolease\r\n`;
 export const ALL_INVALID = '>2\r\n$10\r\ninvalidate\r\n_\r\n';
 

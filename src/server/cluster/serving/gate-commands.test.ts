@@ -21,12 +21,14 @@ describe('load leases', () => {
     await withMember({}, async (node) => {
       const client = await tracker(await node.connect());
       await client.exchange('LEASE.PUSHES', ':0\r\n');
+      await client.exchange('LEASE.PUSHES 0 0', '*2\r\n:0\r\n:0\r\n');
       node.member.loseLease();
-      await client.exchange('LEASE.PUSHES', '_\r\n');
+      for (const form of ['', ' 0', ' 0 0', ' 0 100']) await client.exchange(`LEASE.PUSHES${form}`, '_\r\n');
+      assert.equal(node.inside.readLeases.hasHolders, false);
     });
     await withMember({ self: r }, async (node) => {
       const client = await tracker(await node.connect());
-      await client.exchange('LEASE.PUSHES', '_\r\n');
+      for (const form of ['', ' 0 100']) await client.exchange(`LEASE.PUSHES${form}`, '_\r\n');
     });
   });
 
