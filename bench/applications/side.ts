@@ -1,8 +1,9 @@
 /** Two processes of an application, with or without the cache, on servers of their own. */
 import type { Profiler } from 'node:inspector';
 import type { TcpProxy } from '#test/harness/tcp-proxy.js';
+import { startDelayingProxy } from '../load/delaying-proxy.js';
 import { sleep, stopChild } from '../processes.js';
-import { startDelayingProxy } from '../queries/distance.js';
+import { DELAY_MS } from '../queries/distance.js';
 import type { Variant } from '../queries/side.js';
 import type { ApplicationProcess, CpuMs, Deployment } from './deployment.js';
 import type { Judge } from './judge.js';
@@ -51,7 +52,7 @@ export class Side {
     const { postgres, node } = this.deployment;
     const urlOf = async (url: string): Promise<string> => {
       if (!isDistant) return url;
-      const proxy = await startDelayingProxy(Number(new URL(url).port));
+      const proxy = await startDelayingProxy(Number(new URL(url).port), DELAY_MS);
       this.#proxies.push(proxy);
       return Object.assign(new URL(url), { port: proxy.port }).href;
     };

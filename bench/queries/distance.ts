@@ -1,9 +1,7 @@
 /** The latency of requests when PostgreSQL and the cache are each 1 ms away. Proxies in this process delay all their traffic. */
-import { once } from 'node:events';
-import { connect, type Socket } from 'node:net';
-import { setImmediate as nextIteration } from 'node:timers/promises';
 import pg from 'pg';
-import { TcpProxy } from '#test/harness/tcp-proxy.js';
+import type { TcpProxy } from '#test/harness/tcp-proxy.js';
+import { openPinger, startDelayingProxy } from '../load/delaying-proxy.js';
 import { inTurns, medianOf, numberText, type Table } from '../postgres/rounds.js';
 import { sleep } from '../processes.js';
 import { median, sum } from '../statistics.js';
@@ -12,8 +10,7 @@ import type { QueriesOptions } from './main.js';
 import { type Side, type Variant, withSides } from './side.js';
 
 /** The delay in each direction. The proxy and the loopback interface add the rest of the millisecond. */
-const DELAY_MS = 0.35;
-const POLL_MS = 0.02;
+export const DELAY_MS = 0.35;
 const ROUNDS = 3;
 const PINGS = 50;
 const WARM_UP_SECONDS = 2;
@@ -25,7 +22,7 @@ export async function measureDistance(
 ): Promise<Table> {
   const proxies: TcpProxy[] = [];
   const distant = async (url: string): Promise<string> => {
-    const proxy = await startDelayingProxy(Number(new URL(url).port));
+    const proxy = await startDelayingProxy(Number(new URL(url).port), DELAY_MS);
     proxies.push(proxy);
     return Object.assign(new URL(url), { port: proxy.port }).href;
   };
@@ -83,32 +80,6 @@ export async function measureDistance(
   return withSides(variants, measure).finally(() => Promise.all(proxies.map((proxy) => proxy.stop())));
 }
 
-export function startDelayingProxy(port: number): Promise<TcpProxy> {
-  return TcpProxy.start(port, {
-    relay: (client, server) => ({
-      onClientData: (chunk) => sendLater(server, chunk),
-      onServerData: (chunk) => sendLater(client, chunk),
-    }),
-  });
-}
-
-const delayed: { readonly dueMs: number; readonly to: Socket; readonly chunk: Buffer }[] = [];
-const neverNotified = new Int32Array(new SharedArrayBuffer(4));
-
-/** Timers count whole milliseconds. This sleeps in shorter steps instead, and receives further chunks between them. */
-async function sendLater(to: Socket, chunk: Buffer): Promise<void> {
-  const isAlreadySending = delayed.push({ dueMs: performance.now() + DELAY_MS, to, chunk }) > 1;
-  if (isAlreadySending) return;
-  for (; delayed.length > 0; delayed.shift()) {
-    const [next] = delayed;
-    while (performance.now() < next.dueMs) {
-      Atomics.wait(neverNotified, 0, 0, POLL_MS);
-      await nextIteration();
-    }
-    next.to.write(next.chunk);
-  }
-}
-
 async function pingPostgres(url: string): Promise<string> {
   const client = new pg.Client(url);
   await client.connect();
@@ -116,11 +87,8 @@ async function pingPostgres(url: string): Promise<string> {
 }
 
 function pingCache(url: string): Promise<string> {
-  const socket = connect({ host: '127.0.0.1', port: Number(new URL(url).port), noDelay: true });
-  return timePings(() => {
-    socket.write('PING\r\n');
-    return once(socket, 'data');
-  }).finally(() => socket.destroy());
+  const { ping, close } = openPinger(Number(new URL(url).port));
+  return timePings(ping).finally(close);
 }
 
 async function timePings(ping: () => Promise<unknown>): Promise<string> {

@@ -1,7 +1,7 @@
 /**
  * The application that is measured: a `node:http` server that reads three products for each request.
  *
- *   GET /4/17/9        reads the products 4, 17 and 9 concurrently
+ *   GET /4/17/9        reads the products 4, 17 and 9, concurrently unless the setup says otherwise
  *   GET /4/17/9/2/5    first invalidates the product 2, and awaits that. On PostgreSQL, it begins by writing the version 5.
  *
  * The response is `[time, id, version, id, version, id, version]`. The time is taken after the invalidation and before
@@ -23,6 +23,7 @@ export interface ApplicationSetup extends CacheSetup {
   /** If this is set, the products are in PostgreSQL instead. */
   readonly postgresUrl: string | undefined;
   readonly valueKb: number;
+  readonly isSequential: boolean;
 }
 
 /** After the setup, the process answers these messages. */
@@ -54,11 +55,9 @@ const server = createServer(withoutTimeouts, async (request, response) => {
   const [, first, second, third, changed, version] = (request.url as string).split('/');
   const deleteMs = changed === undefined ? undefined : await invalidate(Number(changed), Number(version));
   const timeNs = Number(process.hrtime.bigint());
-  const [a, b, c] = await Promise.all([
-    cache.read(Number(first)),
-    cache.read(Number(second)),
-    cache.read(Number(third)),
-  ]);
+  const [a, b, c] = setup.isSequential
+    ? [await cache.read(Number(first)), await cache.read(Number(second)), await cache.read(Number(third))]
+    : await Promise.all([cache.read(Number(first)), cache.read(Number(second)), cache.read(Number(third))]);
   const body = [timeNs, a.id, a.version, b.id, b.version, c.id, c.version];
   if (deleteMs !== undefined) body.push(deleteMs);
   response.setHeader('content-type', 'application/json');

@@ -6,7 +6,6 @@
  */
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
-import { setImmediate as nextIteration } from 'node:timers/promises';
 import { importBentocache } from '../bentocache.js';
 import type { Product } from './database.js';
 import type { PostgresDatabase } from './postgres-database.js';
@@ -55,24 +54,14 @@ function keyOf(id: number): string {
   return `product:${id}`;
 }
 
-/**
- * The map holds promises, so that concurrent misses share one load.
- *
- * Hits are answered together at the end of the event loop iteration, as they are when they share a reply from a server.
- * Responses that are written one by one would each wake the load generator, which costs more than a fast cache does.
- */
+/** The map holds promises, so that concurrent misses share one load. */
 function openMap(load: Load): ProductCache {
   const map = new Map<string, Promise<Product>>();
-  let iterationEnd: Promise<void> | undefined;
-  const nextIterationEnd = async (): Promise<void> => {
-    await nextIteration();
-    iterationEnd = undefined;
-  };
   return {
     read: (id) => {
       const key = keyOf(id);
       const cached = map.get(key);
-      if (cached !== undefined) return (iterationEnd ??= nextIterationEnd()).then(() => cached);
+      if (cached !== undefined) return cached;
       const loading = load(id);
       map.set(key, loading);
       return loading;

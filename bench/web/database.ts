@@ -33,8 +33,12 @@ export class Database {
   /** Reads the product at once, and answers in the next iteration of the event loop. */
   async load(id: number): Promise<Product> {
     this.loads++;
+    return nextIteration(product(id, this.versionOf(id), this.#valueKb));
+  }
+
+  versionOf(id: number): number {
     readSync(this.#file, this.#version, 0, VERSION_BYTES, id * VERSION_BYTES);
-    return nextIteration(product(id, this.#version[0] as number, this.#valueKb));
+    return this.#version[0] as number;
   }
 
   write(id: number, version: number): void {

@@ -1,6 +1,8 @@
-/** The processes of one row: its application processes, its own cache server, and the load generator's connections. */
+/** The processes of one row: its application processes, its own cache server, the proxy between them, and the load generator's connections. */
 import { join } from 'node:path';
 import type { TestPostgres } from '#test/harness/postgres.js';
+import type { TcpProxy } from '#test/harness/tcp-proxy.js';
+import { openPinger, type Pinger, startDelayingProxy } from '../load/delaying-proxy.js';
 import { type Contender, type RunningServer, startServer } from '../node/servers.js';
 import { cpuMs, familyCpuMs, mainThreadCpuMs } from '../proc.js';
 import { pin, type RunningScript, startScript, stopChild, temporaryDirectory } from '../processes.js';
@@ -41,6 +43,8 @@ export interface CpuTimes {
 const MAX_MEMORY_BYTES = 512 * 1024 ** 2;
 /** Without this flag, some processes of the other libraries fall into expensive garbage collection. */
 const PEER_ARGUMENTS = ['--no-allocation-site-pretenuring'];
+/** Forwarding and polling add about this much to a round trip, beyond the delays of the proxy. */
+const PROXY_OVERHEAD_MS = 0.15;
 const SCRIPT = new URL('application-process.js', import.meta.url);
 
 export class Deployment {
@@ -52,19 +56,26 @@ export class Deployment {
   readonly #postgres: TestPostgres | undefined;
   readonly #databasePath = join(temporaryDirectory(), 'versions');
   readonly #database: Database;
+  #proxy: TcpProxy | undefined;
+  #pinger: Pinger | undefined;
   #applications: RunningScript[] = [];
   #loads: HttpLoad[] = [];
 
   static async start(entrant: Entrant, setting: Setting): Promise<Deployment> {
     const options = { core: setting.otherCore, maxMemoryBytes: MAX_MEMORY_BYTES };
     const server = entrant.server && (await startServer(entrant.server, options));
-    const { hasPostgres, valueKb } = setting.workload;
+    const { hasPostgres, valueKb, distanceMs } = setting.workload;
     const postgres = hasPostgres
       ? await startDatabase(setting.keys.count + SPARE_PRODUCTS, valueKb)
       : undefined;
     // The processes for its connections inherit the core.
     if (postgres !== undefined) pin(postgres.server.pid, setting.otherCore);
     const deployment = new Deployment(entrant, setting, server, postgres);
+    if (server !== undefined && distanceMs > 0) {
+      const delayMs = Math.max(0, distanceMs - PROXY_OVERHEAD_MS) / 2;
+      deployment.#proxy = await startDelayingProxy(server.port, delayMs);
+      deployment.#pinger = openPinger(deployment.#proxy.port);
+    }
     await deployment.startApplications();
     return deployment;
   }
@@ -83,18 +94,24 @@ export class Deployment {
     return this.#loads[0];
   }
 
+  /** The connection that measures the round trip to the cache server, if that server is at a distance. */
+  get pinger(): Pinger | undefined {
+    return this.#pinger;
+  }
+
   /** Starts the application processes, which replace any that are running. */
   async startApplications(): Promise<void> {
     await this.#stopApplications();
-    const { processes, connections, node, valueKb } = this.setting.workload;
+    const { processes, connections, node, valueKb, isSequential } = this.setting.workload;
     const setup: ApplicationSetup = {
       row: this.entrant.row,
       checkout: this.entrant.checkout,
       processes,
-      port: this.#server?.port ?? 0,
+      port: (this.#proxy ?? this.#server)?.port ?? 0,
       databasePath: this.#databasePath,
       postgresUrl: this.#postgres?.url,
       valueKb,
+      isSequential,
     };
     const flags = rows[this.entrant.row].nuthatch === undefined ? PEER_ARGUMENTS : [];
     const starting = Array.from({ length: processes }, () => startScript(SCRIPT, setup, node, flags));
@@ -136,7 +153,8 @@ export class Deployment {
 
   async stop(): Promise<void> {
     await this.#stopApplications();
-    await Promise.all([this.#server?.stop(), this.#postgres?.stop()]);
+    this.#pinger?.close();
+    await Promise.all([this.#proxy?.stop(), this.#server?.stop(), this.#postgres?.stop()]);
   }
 
   #pids(): number[] {

@@ -1,17 +1,24 @@
 /**
- * The load generator of the web benchmark. Each connection sends its next request when the last one has been answered.
+ * The load generator of the web benchmark. Each connection sends its next request when the last one has been answered,
+ * and the next one is due. Latency counts from that due time, so it includes any wait for a free connection.
+ *
+ * It polls for responses. Otherwise, a cache that answers at once would pay for waking it for each response, while one
+ * that answers many requests after one reply of its server would not.
  *
  * It shares a core with the cache server, so it uses plain sockets, and understands only the responses of
  * application-process.ts. It checks that each response has the products that were requested.
  */
 import { once } from 'node:events';
 import { connect } from 'node:net';
+import { FINE_POLL_MS, runAt, whilePolling } from '../load/polling.js';
 import type { Database } from './database.js';
 import { StaleReads } from './stale-reads.js';
 import type { PageRequest, Requests } from './workload.js';
 
 /** The benchmark fails if no response arrives for this long. */
 const SILENCE_MS = 30_000;
+/** This is a tenth of the time of the fastest request, so the application does not run out of requests between two polls. */
+const POLL_MS_PER_CONNECTION = 0.004;
 const readBuffer = Buffer.allocUnsafe(4096);
 
 export class Tally {
@@ -19,6 +26,8 @@ export class Tally {
   staleReads = 0;
   /** How long the application waited for each invalidation. */
   readonly deletesMs: number[] = [];
+  /** The latency of each request that had a due time. */
+  readonly latenciesMs: number[] = [];
 }
 
 export class HttpLoad {
@@ -45,7 +54,11 @@ export class HttpLoad {
       answered = tally.requests;
     }, SILENCE_MS);
     try {
-      await Promise.all(this.#connections.map((connection) => this.#send(connection, requests, tally)));
+      const sending = this.#connections.map((connection) => this.#send(connection, requests, tally));
+      await whilePolling(
+        Math.max(FINE_POLL_MS, POLL_MS_PER_CONNECTION * sending.length),
+        Promise.all(sending),
+      );
     } finally {
       clearInterval(watchdog);
     }
@@ -59,9 +72,12 @@ export class HttpLoad {
 
   async #send(connection: Connection, requests: Requests, tally: Tally): Promise<void> {
     for (let request = requests(); request !== undefined; request = requests()) {
-      const { ids, changed } = request;
+      const { ids, changed, dueMs } = request;
+      if (dueMs !== undefined) await new Promise<void>((resolve) => runAt(dueMs, resolve));
       const version = changed === undefined ? 0 : this.#change(changed);
-      const body = await connection.get(pathOf(request, version));
+      const response = connection.get(pathOf(request, version));
+      const body = await (dueMs === undefined ? response : whilePolling(FINE_POLL_MS, response));
+      if (dueMs !== undefined) tally.latenciesMs.push(performance.now() - dueMs);
       tally.requests++;
       const numbers = JSON.parse(body) as number[];
       const timeNs = numbers[0];

@@ -3,14 +3,15 @@
  *
  *   options -> steps, one for each situation -> each step is measured -> a table is shown as soon as it is complete
  *
- * The applications have one core. This process is the load generator, and shares the other core with the
- * cache servers.
+ * The applications have one core. This process is the load generator and the delaying proxy, and shares the other core
+ * with the cache servers.
  */
 import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { sharpenTimers } from '../load/polling.js';
 import { readTrace, TraceError } from '../misses/traces.js';
 import { type Contender, findContender, findProgram } from '../node/servers.js';
 import { pin, pinning } from '../processes.js';
@@ -20,7 +21,15 @@ import { sum } from '../statistics.js';
 import type { Entrant } from './deployment.js';
 import { measureStep } from './measure.js';
 import type { WebBenchOptions } from './options.js';
-import { groupsOf, planSteps, type Step, secondsPerRow, type TableName, tableContents } from './plan.js';
+import {
+  groupsOf,
+  isOnlyPrinted,
+  planSteps,
+  type Step,
+  secondsPerRow,
+  type TableName,
+  tableContents,
+} from './plan.js';
 import { webPlot } from './plot.js';
 import { type RowName, rows } from './rows.js';
 import { type SituationName, situations, type Workload } from './situations.js';
@@ -30,6 +39,7 @@ import {
   librariesTable,
   productionTable,
   type Result,
+  reachTable,
   risksTable,
   situationsTable,
 } from './tables.js';
@@ -43,6 +53,7 @@ const formats = {
   production: productionTable,
   libraries: librariesTable,
   situations: situationsTable,
+  reach: reachTable,
   risks: risksTable,
 };
 
@@ -79,6 +90,7 @@ async function compare(valkey: Contender, options: WebBenchOptions): Promise<num
   console.log(`Versions: ${versions.join(', ')}`);
   console.log(`On an idle machine, this takes about ${duration(sum(steps.map(({ seconds }) => seconds)))}.`);
   pin(process.pid, options.otherCore);
+  sharpenTimers();
   const stolenShare = watchSteal();
   const results = new Map<SituationName, Result>();
   for (const step of steps) {
@@ -161,7 +173,7 @@ function duration(seconds: number): string {
 }
 
 function save(table: TableName, results: readonly Result[], setup: object, options: WebBenchOptions): void {
-  if (options.save === undefined || table === 'risks') return;
+  if (options.save === undefined || isOnlyPrinted(table)) return;
   writeResults(`${options.save}-${table}`, { ...setup, options, results });
   writeTable(`web:${table}`, formats[table](results));
   if (table !== 'production') return;

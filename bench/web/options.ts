@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { list, type OptionChecks, type Parsed, resolved, userPath } from '../options.js';
-import { type TableName, tableContents, tableNames } from './plan.js';
+import { isOnlyPrinted, type TableName, tableContents, tableNames } from './plan.js';
 import { REFERENCE, type RowName, rowNames, rows } from './rows.js';
 import { type SituationName, situationNames, situations, type Workload } from './situations.js';
 
@@ -38,16 +38,22 @@ export const help = `npm run bench -- web: compares caches in a web server
   npm run bench -- web --tables production --node PROGRAM --save web    updates the first table in the docs, and the plot
   npm run bench -- web --tables libraries --save web
   npm run bench -- web --tables situations --trace FILE --node PROGRAM --save web
+  npm run bench -- web --tables reach
   npm run bench -- web --tables risks --baseline CHECKOUT
 
 A node:http server has one core, and the cache server and the load generator share the other. Each request reads three
 values of 1 KB with Promise.all, and one request in 50 first invalidates a key. The rows take turns of up to 100 ms, and
 are compared with ${REFERENCE}, which always runs. Each command begins by printing its expected duration.
 
+The situations distant and paced have 16 connections and a proxy that adds 0.8 ms to each round trip to the cache server.
+Their requests make the three reads one after another. The results include the round trip of a PING under that load.
+
 Tables
   production         Four processes whose loaders query PostgreSQL, with each way to use Nuthatch. It needs --node.
   libraries          All libraries under the standard workload, and their stale reads. This is the default.
   situations         The default options of Nuthatch in other situations. It needs --trace and --node.
+  reach              The speed goals: throughput, latency and CPU time at a distance and on loopback, with the stale reads
+                     of each library. This table is only printed.
   risks              The situations in which a near cache could hurt. This table is only printed.
 
 Rows
@@ -73,13 +79,15 @@ The workload
   --processes N      The number of application processes, which share their core (default: 1).
   --connections N    The number of HTTP connections (default: 50).
   --keys N           The number of keys, which have a Zipf distribution (default: 10000).
+  --distance MS      Add this to each round trip to the cache server (default: 0.8 in distant and paced, and otherwise none).
+  --rate N           Send this many requests per second, and measure latency (default: 600 in paced, and otherwise full load).
   --postgres         Load from PostgreSQL, and count its CPU time. The rows none, followed and queries need this.
   --reads-only       Invalidate nothing.
   --server PROGRAM   Use this redis-server or valkey-server (default: valkey-server, or else the one of conda-forge).
 
 How long to measure
-  --sets N           How often each row is measured with new processes (default: 3). The situations production, large, uniform
-                     and processes get two thirds as many sets, and the last three situations get one.
+  --sets N           How often each row is measured with new processes (default: 3). The situations production, large, uniform,
+                     processes, distant and paced get two thirds as many sets, and the last three situations get one.
   --rounds N         The number of rounds of each set (default: 1).
   --seconds S        The measured time of each row in a round (default: 1.5).
   --warm-up N        The number of requests with which each application process compiles its code (default: 20000).
@@ -119,10 +127,10 @@ function resolve(values: Values, checks: OptionChecks): WebBenchOptions {
     const { needs } = situations[name];
     if (needs && !values[needs]) checks.problems.push(`The situation "${name}" needs the option --${needs}.`);
   }
-  const isChanged =
-    values.processes ?? values.connections ?? values.keys ?? values.postgres ?? values['reads-only'];
-  if (values.save !== undefined && (isChanged || options.tables.every((table) => table === 'risks')))
-    checks.problems.push('--save needs a table other than risks, and the standard workload.');
+  const changes = ['processes', 'connections', 'keys', 'distance', 'rate', 'postgres', 'reads-only'] as const;
+  const isChanged = changes.some((name) => values[name] !== undefined);
+  if (values.save !== undefined && (isChanged || options.tables.every(isOnlyPrinted)))
+    checks.problems.push('--save needs a table other than reach and risks, and the standard workload.');
   return options;
 }
 
@@ -131,8 +139,10 @@ function tablesOf(values: Values, checks: OptionChecks): TableName[] {
   const { tables, rows, situations, profile } = values;
   const choice = rows ?? situations ?? profile;
   if (tables === undefined) {
-    const { processes, trace, node, baseline, also } = values;
-    return (choice ?? processes ?? trace ?? node ?? baseline ?? also) === undefined ? ['libraries'] : [];
+    const { processes, distance, rate, trace, node, baseline, also } = values;
+    return (choice ?? processes ?? distance ?? rate ?? trace ?? node ?? baseline ?? also) === undefined
+      ? ['libraries']
+      : [];
   }
   if (choice !== undefined)
     checks.problems.push('--tables cannot be combined with --rows, --situations or --profile.');
@@ -153,6 +163,9 @@ function workloadOf(values: Values, checks: OptionChecks): Workload {
     valueKb: 1,
     hasPostgres: values.postgres ?? false,
     deleteEvery: values['reads-only'] ? 0 : 50,
+    isSequential: false,
+    distanceMs: checks.number('distance', values.distance ?? '0', 0),
+    perSecond: values.rate === undefined ? undefined : checks.number('rate', values.rate, 10),
     node,
   };
 }
@@ -176,6 +189,8 @@ function parse(given: string[]) {
       processes: text,
       connections: text,
       keys: text,
+      distance: text,
+      rate: text,
       postgres: flag,
       'reads-only': flag,
       server: text,

@@ -44,11 +44,20 @@ export const tableContents = {
     situations: ['reads-only', 'trace', 'node', 'large', 'lone', 'uniform', 'deletes', 'processes'],
     rows: [LIMIT, ...defaults],
   },
+  reach: {
+    situations: ['distant', 'paced', 'standard', 'processes', 'deletes', 'uniform'],
+    rows: ['node-redis-cache', 'bentocache', ...defaults],
+  },
   risks: { situations: ['lone', 'uniform', 'deletes', 'processes', 'killed', 'short-lived'], rows: defaults },
 } satisfies Record<string, Contents>;
 
 export type TableName = keyof typeof tableContents;
 export const tableNames = Object.keys(tableContents) as TableName[];
+
+/** These tables have no place in the docs, so they cannot be saved. */
+export function isOnlyPrinted(table: TableName): table is 'reach' | 'risks' {
+  return table === 'reach' || table === 'risks';
+}
 
 /** A brief situation gets this share of the warm-up. */
 const BRIEF_WARM_UP = 0.1;

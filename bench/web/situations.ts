@@ -1,4 +1,4 @@
-/** The situations of the web benchmark. Except for `production`, each differs from the standard one in a single respect. */
+/** The situations of the web benchmark. Most of them differ from the standard one in a single respect. */
 
 export interface Workload {
   readonly processes: number;
@@ -13,6 +13,12 @@ export interface Workload {
   readonly hasPostgres: boolean;
   /** One request in this many invalidates a key. With 0, none does. */
   readonly deleteEvery: number;
+  /** Whether a request awaits each read before it starts the next. Otherwise, it uses `Promise.all`. */
+  readonly isSequential: boolean;
+  /** The time that is added to each round trip to the cache server. With 0, there is no proxy. */
+  readonly distanceMs: number;
+  /** The fixed rate of requests. Without it, each connection sends as fast as it is answered. */
+  readonly perSecond: number | undefined;
   /** The Node.js that runs the application and the Nuthatch node, if it is not the one that runs the benchmark. */
   readonly node: string | undefined;
 }
@@ -30,6 +36,12 @@ export interface Situation {
 }
 
 const fourProcesses = () => ({ processes: 4 });
+const distant = ({ distanceMs }: Workload) => ({
+  processes: 4,
+  connections: 16,
+  isSequential: true,
+  distanceMs: distanceMs || 0.8,
+});
 
 const table = {
   standard: { label: 'the standard workload' },
@@ -51,6 +63,12 @@ const table = {
   },
   deletes: { label: 'a delete in every request', change: () => ({ deleteEvery: 1 }) },
   processes: { label: 'four processes', change: fourProcesses, isSlow: true },
+  distant: { label: 'four distant processes at full load', change: distant, isSlow: true },
+  paced: {
+    label: 'four distant processes at a fixed rate',
+    change: (standard) => ({ ...distant(standard), perSecond: standard.perSecond ?? 600 }),
+    isSlow: true,
+  },
   stale: { label: 'stale reads among four processes', change: fourProcesses, isBrief: true },
   killed: { label: 'a killed process', change: () => ({ processes: 2 }), isBrief: true },
   'short-lived': { label: 'a short-lived process', isBrief: true },

@@ -11,6 +11,9 @@ export interface Summary {
   /** The CPU time per request of the application and the servers, relative to node-redis. */
   readonly cpuRatio: Spread;
   readonly rateRatio: Spread;
+  /** The median and the 99th percentile of latency, relative to node-redis. They are NaN unless the rate is fixed. */
+  readonly latencyRatio: Spread;
+  readonly p99Ratio: Spread;
   /** The CPU time per request relative to the same row of this checkout. It differs from 1 only for a baseline. */
   readonly cpuRatioToCurrent: Spread;
   readonly medians: Readonly<Record<keyof Sample, number>>;
@@ -46,6 +49,8 @@ export function summarize(
       row,
       cpuRatio: ratio(REFERENCE, cpuUs),
       rateRatio: ratio(REFERENCE, ({ perSecond }) => perSecond),
+      latencyRatio: ratio(REFERENCE, ({ latencyMs }) => latencyMs),
+      p99Ratio: ratio(REFERENCE, ({ p99Ms }) => p99Ms),
       cpuRatioToCurrent: ratio(row, cpuUs),
       medians: Object.fromEntries(
         fields.map((field) => [field, median(column(field))]),

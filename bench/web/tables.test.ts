@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'vitest';
 import { webPlot } from './plot.js';
 import { summarize } from './summary.js';
-import { librariesTable, type Result, risksTable, situationsTable } from './tables.js';
+import { librariesTable, type Result, reachTable, risksTable, situationsTable } from './tables.js';
 import type { Sample } from './turns.js';
 
 const entrants = [
@@ -27,11 +27,14 @@ function round(slowness: number, defaultUs: number): Sample[] {
     ...{
       helperUs: 5,
       postgresUs: 0,
-      otherCoreShare: 0.5,
+      serverShare: 0.5,
       deleteMs: 2,
       slowDeleteShare: 0.25,
       longestPauseMs: slowness,
     },
+    latencyMs: applicationUs * slowness,
+    p99Ms: (applicationUs + 80) * slowness,
+    roundTripMs: 0.8,
     applicationUs: applicationUs * slowness,
     serverUs: serverUs * slowness,
     perSecond: 1e6 / (applicationUs * slowness),
@@ -71,6 +74,15 @@ test('the table of risks divides this checkout by the baseline, and has the long
     linesOf(risksTable([result]))[1],
     '|  | default@old | 1.20 | 0.50 (0.42–0.75) | 50 % | 2.0 | 25 % | 8.0 | 4.0 | 3 |',
   );
+});
+
+test('the table of goals shows latency at a fixed rate, and the stale reads of every row', () => {
+  const lines = linesOf(reachTable([{ situation: 'paced', label: 'paced', rows: rows.slice(1, 3) }]));
+  assert.deepEqual(lines, [
+    '| paced | median latency | 1.00 | 0.63 (0.50–1.00) |',
+    '|  | 99th percentile | 1.00 | 0.81 (0.75–1.00) |',
+    '|  | stale reads | 3 of 4,500 | 3 of 4,500 |',
+  ]);
 });
 
 test('the plot shows the median of both ratios', () => {

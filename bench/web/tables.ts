@@ -19,6 +19,10 @@ const ratioColumns: Columns = {
   'CPU time per request': ({ cpuRatio }) => withSpread(cpuRatio),
   'requests per second': ({ rateRatio }) => withSpread(rateRatio),
 };
+const latencyColumns: Columns = {
+  'median latency': ({ latencyRatio }) => withSpread(latencyRatio),
+  '99th percentile': ({ p99Ratio }) => withSpread(p99Ratio),
+};
 const loadsColumn: Columns = { 'loads per 1,000 requests': ({ loadsPer1000 }) => loadsPer1000.toFixed(1) };
 const nearCacheColumns: Columns = {
   'near hits': ({ row, nearHitShare }) => (rows[row].nuthatch ? percent(nearHitShare) : ''),
@@ -88,15 +92,40 @@ export function risksTable(results: readonly Result[]): string {
   return markdownTable(['', '', ...head, 'stale reads'], body);
 }
 
+/** Shows the speed goals of the library. Each row of the benchmark is a column, and its cells are ratios to node-redis. */
+export function reachTable(results: readonly Result[]): string {
+  const body = results.flatMap(({ situation, label, rows: summaries }) => {
+    const cpuColumn: Columns = { 'CPU time per request': ratioColumns['CPU time per request'] };
+    const figures: Columns = {
+      ...(situation === 'paced' ? latencyColumns : situation === 'distant' ? ratioColumns : cpuColumn),
+      'stale reads': ({ staleReads, reads }) => `${whole(staleReads)} of ${whole(reads)}`,
+    };
+    return Object.entries(figures).map(([title, cell], i) => [
+      i === 0 ? label : '',
+      title,
+      ...summaries.map(cell),
+    ]);
+  });
+  return markdownTable(['', '', ...results[0].rows.map(({ name }) => name)], body);
+}
+
 /** Shows everything that was measured in one situation. */
 export function detailsTable(summaries: readonly Summary[]): string {
+  const isMeasured = (field: 'latencyMs' | 'roundTripMs'): boolean =>
+    summaries.some(({ medians }) => !Number.isNaN(medians[field]));
   return table(summaries, ({ name }) => name, {
     ...ratioColumns,
+    ...(isMeasured('latencyMs') && {
+      ...latencyColumns,
+      'median, ms': ({ medians }) => hundredths(medians.latencyMs),
+      'p99, ms': ({ medians }) => hundredths(medians.p99Ms),
+    }),
+    ...(isMeasured('roundTripMs') && { 'round trip, ms': ({ medians }) => hundredths(medians.roundTripMs) }),
     'application, µs': ({ medians }) => tenths(medians.applicationUs),
     'outside the main threads': ({ medians }) => tenths(medians.helperUs),
     'server, µs': ({ medians }) => tenths(medians.serverUs),
     'PostgreSQL, µs': ({ medians }) => tenths(medians.postgresUs),
-    'other core': ({ medians }) => percent(medians.otherCoreShare),
+    'servers busy': ({ medians }) => percent(medians.serverShare),
     ...nearCacheColumns,
     ...loadsColumn,
     'stale reads': ({ staleReads }) => whole(staleReads),
@@ -151,6 +180,10 @@ function loadsRatio(ours: number, theirs: number): string {
 
 function tenths(value: number): string {
   return Number.isNaN(value) ? '' : value.toFixed(1);
+}
+
+function hundredths(value: number): string {
+  return Number.isNaN(value) ? '' : value.toFixed(2);
 }
 
 function percent(share: number): string {

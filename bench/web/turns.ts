@@ -7,11 +7,12 @@
  * server would spread their cost over many times as many requests.
  */
 import type { Profiler } from 'node:inspector';
-import { median, sum } from '../statistics.js';
+import { sleep } from '../processes.js';
+import { median, percentile, sum } from '../statistics.js';
 import type { Counts } from './application-process.js';
 import type { CpuTimes, Deployment } from './deployment.js';
 import { Tally } from './http-load.js';
-import { during } from './workload.js';
+import { atRate, during, take } from './workload.js';
 
 /** What one row did in a round. CPU times are per request. */
 export interface Sample extends Counts {
@@ -23,12 +24,17 @@ export interface Sample extends Counts {
   readonly helperUs: number;
   readonly serverUs: number;
   readonly postgresUs: number;
-  /** How busy the load generator and the servers kept their core. Near 1, they limit the results. */
-  readonly otherCoreShare: number;
+  /** How busy the servers kept their core. The load generator is left out, because it polls whenever the core is free. */
+  readonly serverShare: number;
   /** The median duration of a delete. It is NaN if there was none. */
   readonly deleteMs: number;
   /** The share of the deletes that took longer than `SLOW_DELETE_MS`. */
   readonly slowDeleteShare: number;
+  /** The median and the 99th percentile of latency. They are NaN unless the rate is fixed. */
+  readonly latencyMs: number;
+  readonly p99Ms: number;
+  /** The median duration of a `PING` in the middle of a turn. It is NaN unless the server is at a distance. */
+  readonly roundTripMs: number;
 }
 
 export const SLOW_DELETE_MS = 200;
@@ -42,8 +48,7 @@ export async function measureRound(rows: readonly Deployment[], seconds: number)
   await Promise.all(rows.map((row) => row.ask('counts')));
   const meters = rows.map((row) => new Meter(row));
   for (let turn = 0; turn < turns; turn++) {
-    for (const [i, { load, requests }] of rows.entries())
-      await meters[i].measure((tally) => load.run(during(seconds / turns, requests), tally));
+    for (const meter of meters) await meter.takeTurn(seconds / turns);
   }
   return Promise.all(meters.map((meter) => meter.read()));
 }
@@ -63,18 +68,40 @@ export async function profileTurn(
 export class Meter {
   readonly #row: Deployment;
   readonly #tally = new Tally();
-  readonly #ms = { elapsed: 0, application: 0, helper: 0, server: 0, postgres: 0, generator: 0 };
+  readonly #roundTripsMs: number[] = [];
+  readonly #ms = { elapsed: 0, application: 0, helper: 0, server: 0, postgres: 0 };
 
   constructor(row: Deployment) {
     this.#row = row;
   }
 
+  /** Runs and measures the workload of the row for this time. */
+  async takeTurn(seconds: number): Promise<void> {
+    const { load, requests, setting } = this.#row;
+    const { perSecond, connections } = setting.workload;
+    const { latenciesMs } = this.#tally;
+    const earlier = latenciesMs.length;
+    const turn = () =>
+      perSecond === undefined
+        ? during(seconds, requests)
+        : atRate(perSecond, take(connections + Math.ceil(seconds * perSecond), requests));
+    await Promise.all([this.measure((tally) => load.run(turn(), tally)), this.#pingAfter(seconds / 2)]);
+    // A process that has waited for its turn has cold CPU caches and no leases, which would decide the 99th percentile.
+    latenciesMs.splice(earlier, connections);
+  }
+
+  async #pingAfter(seconds: number): Promise<void> {
+    const { pinger } = this.#row;
+    if (pinger === undefined) return;
+    await sleep(1000 * seconds);
+    this.#roundTripsMs.push(await pinger.ping());
+  }
+
   /** Runs a turn, and charges the row for its CPU time beyond `before`. */
   async measure(turn: (tally: Tally) => Promise<unknown>, before: CpuTimes = this.#row.cpu()): Promise<void> {
-    const [startMs, usage] = [performance.now(), process.cpuUsage()];
+    const startMs = performance.now();
     await turn(this.#tally);
     this.#ms.elapsed += performance.now() - startMs;
-    this.#ms.generator += sum(Object.values(process.cpuUsage(usage))) / 1000;
     const after = this.#row.cpu();
     this.#ms.application += after.applicationMs - before.applicationMs;
     this.#ms.helper += after.helperMs - before.helperMs;
@@ -84,8 +111,8 @@ export class Meter {
 
   async read(): Promise<Sample> {
     const counts = await this.#row.ask<Counts>('counts');
-    const { requests, staleReads, deletesMs } = this.#tally;
-    const { elapsed, application, helper, server, postgres, generator } = this.#ms;
+    const { requests, staleReads, deletesMs, latenciesMs } = this.#tally;
+    const { elapsed, application, helper, server, postgres } = this.#ms;
     return {
       requests,
       perSecond: (1000 * requests) / elapsed,
@@ -96,9 +123,12 @@ export class Meter {
       serverUs: (1000 * server) / requests,
       helperUs: (1000 * helper) / requests,
       postgresUs: (1000 * postgres) / requests,
-      otherCoreShare: (generator + server + postgres) / elapsed,
+      serverShare: (server + postgres) / elapsed,
       deleteMs: median(deletesMs),
       slowDeleteShare: deletesMs.filter((ms) => ms > SLOW_DELETE_MS).length / deletesMs.length,
+      latencyMs: median(latenciesMs),
+      p99Ms: percentile(latenciesMs, 0.99),
+      roundTripMs: median(this.#roundTripsMs),
       longestPauseMs: Math.max(...counts.map(({ longestPauseMs }) => longestPauseMs)),
     };
   }

@@ -6,6 +6,8 @@ export interface PageRequest {
   readonly ids: readonly [number, number, number];
   /** The product that changes, and that the request invalidates before it reads. */
   readonly changed?: number | undefined;
+  /** The time of `performance.now()` at which to send the request. Without it, the request is sent at once. */
+  readonly dueMs?: number;
 }
 
 /** Returns the next request, or undefined if there are no more. */
@@ -21,8 +23,8 @@ export interface Keys {
 export const READS_PER_REQUEST = 3;
 /** The database has this many products beyond those of the workload, for `withExtraDeletes`. */
 export const SPARE_PRODUCTS = 500;
+export const ZIPF_EXPONENT = 0.99;
 
-const ZIPF_EXPONENT = 0.99;
 const SEQUENCE_READS = 2 ** 21;
 const EXTRA_DELETE_EVERY = 4;
 /** The reads of a product are this many requests apart, so that they do not overlap. */
@@ -93,6 +95,16 @@ export function sweep({ count }: Keys): Requests {
 export function take(count: number, requests: Requests): Requests {
   let left = count;
   return () => (left-- > 0 ? requests() : undefined);
+}
+
+/** Schedules the requests at even intervals from now on. */
+export function atRate(perSecond: number, requests: Requests): Requests {
+  const startMs = performance.now();
+  let count = 0;
+  return () => {
+    const request = requests();
+    return request && { ...request, dueMs: startMs + (1000 * ++count) / perSecond };
+  };
 }
 
 /** Ends the requests when this time has passed. There is at least one, because all results are divided by their number. */
