@@ -1,48 +1,38 @@
 /**
- * `npm run bench -- deletes`: how long a delete takes when other processes have the key near.
+ * `npm run bench -- deletes`: how long a delete takes while other processes read the key, and one of them is in trouble.
  *
- *   set ──> every holder reads the key until it is near ──> pause ──> delete, timed ──> set ...
+ *   for each scenario: a new server and new readers start -> warm-up -> timed deletes -> the readers report
  *
  * No process is pinned to a core: a delete waits for all of them, so they need all cores.
  */
 import { parseArgs } from 'node:util';
-import { type Cache, createCache } from 'nuthatch';
-import { startNuthatch } from '../hotkey/clusters.js';
-import { startServer, thisBuild } from '../node/servers.js';
-import { type OptionChecks, type Parsed, resolved } from '../options.js';
-import { preferChildren, sleep, startScript, stopChild } from '../processes.js';
+import { list, type OptionChecks, type Parsed, resolved } from '../options.js';
 import { describeMachine, markdownTable, writeResults, writeTable } from '../results.js';
-import { median } from '../statistics.js';
-import type { HolderTask } from './holder-process.js';
+import { aligned, whole } from '../web/tables.js';
+import { DELETE_INTERVAL_MS, KEYS, measure, type Result } from './measure.js';
+import { type ScenarioName, scenarioNames, scenarios } from './scenarios.js';
 
 export interface DeletesBenchOptions {
-  readonly processes: number;
+  readonly scenarios: readonly ScenarioName[];
   readonly deletes: number;
-  /** Name of the results file; undefined: no file. */
+  /** The name of the results file, if any. */
   readonly save: string | undefined;
 }
 
-const KEY = 'held';
-const OTHER_KEY = 'not held';
-const VALUE = { name: 'Nuthatch', price: 12 };
-/** Before a delete. In the longer pause, the code of the processes leaves the caches of the CPU. */
-const PAUSE_MS = 1;
-const LONG_PAUSE_MS = 50;
-const DELETES_AFTER_LONG_PAUSE = 200;
-const DELETES_WITH_STOP = 10;
-const MAX_MEMORY_BYTES = 64 * 1024 ** 2;
+export const help = `npm run bench -- deletes: measures how long a delete takes while other processes read the key
 
-export const help = `npm run bench -- deletes: measures how long a delete takes when the key is in other processes' near caches
+The readers have default options, and each reads ${whole(KEYS)} keys with a Zipf distribution until its near cache has them.
+They keep reading, while another process changes and deletes a key of the same distribution every ${DELETE_INTERVAL_MS} ms, without
+waiting for earlier deletes. The benchmark takes about 2 minutes.
 
-The benchmark takes about 2 minutes. On a standalone node, and on a cluster of 2 shards with 2 replicas each, it deletes:
-  1. a key that is in no near cache, and a key that is in all of them, each after a pause of ${PAUSE_MS} ms
-  2. the second key again, after pauses of ${LONG_PAUSE_MS} ms
-  3. both keys while one process is stopped (SIGSTOP)
+Scenarios
+${scenarioNames.map((name) => `  ${name.padEnd(17)} ${scenarios[name].label}`).join('\n')}
 
 Options
-  --processes N   The number of processes with a near cache (default: 8).
-  --deletes N     How often each key is deleted in part 1 (default: 2000).
-  --save NAME     Save the results in bench/results, and update the table in docs/benchmarks/client.md.`;
+  --scenarios A,B   The scenarios to measure (default: all).
+  --deletes N       The number of deletes in each scenario (default: 1000).
+  --quick           Measure 200 deletes.
+  --save NAME       Save the results in bench/results, and update the table in docs/benchmarks/client.md.`;
 
 /** Returns the options, all problems together, or 'help'. */
 export function parseOptions(given: string[]): Parsed<DeletesBenchOptions> {
@@ -53,91 +43,55 @@ function parse(given: string[]) {
   const text = { type: 'string' } as const;
   return parseArgs({
     args: given,
-    options: { help: { type: 'boolean', short: 'h' }, processes: text, deletes: text, save: text },
+    options: {
+      help: { type: 'boolean', short: 'h' },
+      quick: { type: 'boolean' },
+      scenarios: text,
+      deletes: text,
+      save: text,
+    },
   }).values;
 }
 
 function resolve(values: ReturnType<typeof parse>, checks: OptionChecks): DeletesBenchOptions {
   return {
-    processes: checks.number('processes', values.processes ?? '8', 1),
-    deletes: checks.number('deletes', values.deletes ?? '2000', 1),
+    scenarios: checks.some('scenarios', list(values.scenarios ?? scenarioNames.join(',')), scenarioNames),
+    deletes: checks.integer('deletes', values.deletes ?? (values.quick ? '200' : '1000'), 1),
     save: values.save,
   };
 }
 
-/** By what is deleted. */
-type Durations = Record<string, { readonly medianMs: number; readonly longestMs: number }>;
+const columns: Record<string, (result: Result) => string> = {
+  'median delete, ms': ({ medianMs }) => msText(medianMs),
+  '99th percentile': ({ p99Ms }) => msText(p99Ms),
+  longest: ({ longestMs }) => msText(longestMs),
+  'total waiting': ({ totalMs }) => msText(totalMs),
+  'failed deletes': ({ failedDeletes }) => whole(failedDeletes),
+  reads: ({ reads }) => whole(reads),
+  'near hits': ({ nearHits, reads }) => `${whole((100 * nearHits) / reads)} %`,
+  stale: ({ staleReads }) => whole(staleReads),
+  failed: ({ failedReads }) => whole(failedReads),
+  bypassed: ({ bypasses }) => whole(bypasses),
+};
 
 export async function run(options: DeletesBenchOptions): Promise<number> {
   const machine = describeMachine();
-  preferChildren(true);
-  const contender = thisBuild();
-  const server = await startServer(contender, { core: undefined, maxMemoryBytes: MAX_MEMORY_BYTES });
-  const node = await measure(server.port, options);
-  await server.stop();
-  const nodes = await startNuthatch();
-  const cluster = await measure(nodes.ports[0] as number, options);
-  await nodes.stop();
+  const results: Result[] = [];
+  for (const name of options.scenarios) {
+    console.log(`Measuring ${scenarios[name].label}.`);
+    results.push(await measure(scenarios[name], options.deletes));
+  }
   const table = markdownTable(
-    ['time for a delete, ms', 'standalone node: median', 'longest', 'cluster: median', 'longest'],
-    Object.keys(node).map((what) => [
-      what,
-      ...[node, cluster].flatMap((one) => Object.values(one[what] ?? {}).map(msText)),
-    ]),
+    ['', ...Object.keys(columns)],
+    results.map((result) => [result.label, ...Object.values(columns).map((cell) => cell(result))]),
   );
-  console.log(table);
+  console.log(`\n${aligned(table)}`);
   if (options.save === undefined) return 0;
-  writeResults(options.save, { machine, options, node, cluster });
+  writeResults(options.save, { machine, options, results });
   writeTable('deletes', table);
   return 0;
 }
 
-async function measure(port: number, { processes, deletes }: DeletesBenchOptions): Promise<Durations> {
-  const url = `redis://127.0.0.1:${port}`;
-  const cache = createCache({ url, near: false });
-  await cache.ready();
-  const script = new URL('./holder-process.js', import.meta.url);
-  const task: HolderTask = { url, key: KEY };
-  const holders = await Promise.all(Array.from({ length: processes }, () => startScript(script, task)));
-  const [stopped] = holders;
-  const hold = async (): Promise<void> => {
-    for (const key of [KEY, OTHER_KEY]) await cache.set(key, VALUE, { ttl: '1h' });
-    await Promise.all(holders.map((holder) => holder.ask('read')));
-  };
-  const samples = new Map<string, number[]>();
-  const time = async (what: string, key: string, pauseMs: number): Promise<void> => {
-    await sleep(pauseMs);
-    const ms = await deleteMs(cache, key);
-    if (samples.get(what)?.push(ms) === undefined) samples.set(what, [ms]);
-  };
-  for (let i = 0; i < deletes; i++) {
-    await hold();
-    await time('the key is in no near cache', OTHER_KEY, PAUSE_MS);
-    await time(`the key is in ${processes} near caches`, KEY, PAUSE_MS);
-  }
-  for (let i = 0; i < DELETES_AFTER_LONG_PAUSE; i++) {
-    await hold();
-    await time(`the same, after ${LONG_PAUSE_MS} ms of idle time`, KEY, LONG_PAUSE_MS);
-  }
-  for (let i = 0; i < DELETES_WITH_STOP; i++) {
-    await hold();
-    stopped?.child.kill('SIGSTOP');
-    await time('a stopped process does not have the key', OTHER_KEY, PAUSE_MS);
-    await time('a stopped process has the key', KEY, PAUSE_MS);
-    stopped?.child.kill('SIGCONT');
-  }
-  await Promise.all([cache.close(), ...holders.map(({ child }) => stopChild(child))]);
-  return Object.fromEntries(
-    [...samples].map(([what, ms]) => [what, { medianMs: median(ms), longestMs: Math.max(...ms) }]),
-  );
-}
-
-async function deleteMs(cache: Cache, key: string): Promise<number> {
-  const startMs = performance.now();
-  await cache.delete(key);
-  return performance.now() - startMs;
-}
-
 function msText(ms: number): string {
-  return ms.toFixed(ms < 10 ? 2 : 0);
+  return ms < 10 ? ms.toFixed(2) : whole(ms);
 }

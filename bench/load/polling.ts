@@ -1,7 +1,7 @@
 /**
  * Makes the event loop of this process poll its sockets, and gives it timers that are finer than a millisecond.
  *
- *   sleep for some microseconds -> read all sockets -> run the tasks that are due -> sleep ...
+ *   sleep for some microseconds -> run the tasks that are due -> read all sockets -> sleep ...
  *
  * The process sleeps on a timer and not on its sockets, so a process that writes to it does not pay for waking it.
  * It does not spin, because that would keep a server on the same core waiting for a whole time slice.
@@ -53,9 +53,9 @@ function startPolling(): void {
 }
 
 function poll(): void {
-  while (tasks.length > 0 && tasks[0].dueMs <= performance.now()) tasks.shift()?.run();
   isPolling = tasks.length > 0 || intervalsMs.length > 0;
   if (!isPolling) return;
   setImmediate(poll);
   Atomics.wait(neverNotified, 0, 0, tasks.length > 0 ? FINE_POLL_MS : Math.min(...intervalsMs));
+  while (tasks.length > 0 && tasks[0].dueMs <= performance.now()) tasks.shift()?.run();
 }

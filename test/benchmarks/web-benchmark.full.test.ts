@@ -92,7 +92,7 @@ test(
 );
 
 test('all tables are measured in one run', skipFor(skip), async () => {
-  const tables = ['libraries', 'situations', 'risks'];
+  const tables = ['libraries', 'situations', 'reach', 'risks'];
   const output = await bench('--tables', tables.join(','), '--trace', trace, '--node', process.execPath);
   for (const table of tables) assert.equal(output.split(`The table of ${table}:`).length, 2, output);
   assert.doesNotMatch(output, /NaN|undefined|Infinity/);

@@ -1,0 +1,46 @@
+/** The scenarios of the benchmark of deletes: how many processes read, and what happens to one of them. */
+import type { ChildProcess } from 'node:child_process';
+import { sleep } from '../processes.js';
+
+export interface Scenario {
+  readonly label: string;
+  readonly readers: number;
+  /** The rate of each reader, if the usual one would saturate two cores. */
+  readonly readsPerSecond?: number;
+  /** Whether the server is a cluster of 2 shards with 2 replicas each. Otherwise, it is a standalone node. */
+  readonly isCluster?: boolean;
+  /** Disturbs one reader. It is called before the first delete, and `deleting` resolves after the last one. */
+  readonly disturb?: (reader: ChildProcess, deleting: Promise<unknown>) => Promise<unknown>;
+}
+
+const THROTTLE = { stoppedMs: 90, runningMs: 10 };
+
+const table = {
+  few: { label: '4 readers', readers: 4 },
+  many: { label: '30 readers', readers: 30, readsPerSecond: 500 },
+  frozen: { label: '4 readers, one frozen', readers: 4, disturb: freeze },
+  throttled: { label: '4 readers, one throttled to a tenth', readers: 4, disturb: throttle },
+  killed: { label: '4 readers, one killed', readers: 4, disturb: async (reader) => reader.kill('SIGKILL') },
+  cluster: { label: '4 readers on a cluster', readers: 4, isCluster: true },
+} satisfies Record<string, Scenario>;
+
+export type ScenarioName = keyof typeof table;
+export const scenarios: Readonly<Record<ScenarioName, Scenario>> = table;
+export const scenarioNames = Object.keys(scenarios) as ScenarioName[];
+
+async function freeze(reader: ChildProcess, until: Promise<unknown>): Promise<void> {
+  reader.kill('SIGSTOP');
+  await until;
+  reader.kill('SIGCONT');
+}
+
+async function throttle(reader: ChildProcess, until: Promise<unknown>): Promise<void> {
+  let isOver = false;
+  void until.then(() => {
+    isOver = true;
+  });
+  while (!isOver) {
+    await freeze(reader, sleep(THROTTLE.stoppedMs));
+    await sleep(THROTTLE.runningMs);
+  }
+}
