@@ -9,7 +9,7 @@ import { parseArgs } from 'node:util';
 import { list, type OptionChecks, type Parsed, resolved } from '../options.js';
 import { describeMachine, markdownTable, writeResults, writeTable } from '../results.js';
 import { aligned, whole } from '../web/tables.js';
-import { DELETE_INTERVAL_MS, KEYS, measure, type Result } from './measure.js';
+import { KEYS, measure, READS_PER_DELETE, type Result } from './measure.js';
 import { type ScenarioName, scenarioNames, scenarios } from './scenarios.js';
 
 export interface DeletesBenchOptions {
@@ -22,8 +22,8 @@ export interface DeletesBenchOptions {
 export const help = `npm run bench -- deletes: measures how long a delete takes while other processes read the key
 
 The readers have default options, and each reads ${whole(KEYS)} keys with a Zipf distribution until its near cache has them.
-They keep reading, while another process changes and deletes a key of the same distribution every ${DELETE_INTERVAL_MS} ms, without
-waiting for earlier deletes. The benchmark takes about 2 minutes.
+They keep reading, while another process changes and deletes a key of the same distribution for every ${READS_PER_DELETE} reads of a
+reader, without waiting for earlier deletes. The benchmark takes about 5 minutes, half of which the 30 readers need.
 
 Scenarios
 ${scenarioNames.map((name) => `  ${name.padEnd(17)} ${scenarios[name].label}`).join('\n')}

@@ -21,9 +21,9 @@ export interface Result extends Readonly<ReadCounts> {
 }
 
 export const KEYS = 1000;
-export const DELETE_INTERVAL_MS = 10;
-const READS_PER_SECOND = 2000;
-/** These deletes compile the code, and give the near caches 3 s to adapt to the steady traffic. */
+/** Each reader makes this many reads between two deletes, so it has nearly every key that is deleted. */
+export const READS_PER_DELETE = 20;
+/** These deletes compile the code, and give the near caches time to adapt to the steady traffic. */
 const WARM_UP_DELETES = 300;
 /** The readers continue for this long after the last delete, so that a reader that was frozen can show stale values. */
 const AFTERMATH_MS = 500;
@@ -38,7 +38,7 @@ export async function measure(scenario: Scenario, deletes: number): Promise<Resu
   const setup = {
     url: `redis://127.0.0.1:${'ports' in server ? server.ports[0] : server.port}`,
     keys: KEYS,
-    readsPerSecond: scenario.readsPerSecond ?? READS_PER_SECOND,
+    readsPerSecond: scenario.readsPerSecond,
     databasePath: join(directory, 'versions'),
     acknowledgedPath: join(directory, 'acknowledged'),
   };
@@ -85,10 +85,12 @@ class Writer {
   readonly #database: Database;
   readonly #acknowledged: Database;
   readonly #sequence = zipfKeys(KEYS).sequence;
+  readonly #intervalMs: number;
   #version = 0;
 
-  constructor({ url, databasePath, acknowledgedPath }: Omit<ReaderSetup, 'seed'>) {
+  constructor({ url, readsPerSecond, databasePath, acknowledgedPath }: Omit<ReaderSetup, 'seed'>) {
     this.cache = createCache({ url });
+    this.#intervalMs = (1000 * READS_PER_DELETE) / readsPerSecond;
     this.#database = Database.create(databasePath, KEYS);
     this.#acknowledged = Database.create(acknowledgedPath, KEYS);
   }
@@ -97,7 +99,7 @@ class Writer {
   async run(count: number): Promise<{ durationsMs: number[]; failedDeletes: number }> {
     const deletes: Promise<{ ms: number; hasFailed: boolean }>[] = [];
     while (deletes.length < count) {
-      await sleep(DELETE_INTERVAL_MS);
+      await sleep(this.#intervalMs);
       deletes.push(this.#change());
     }
     const results = await Promise.all(deletes);

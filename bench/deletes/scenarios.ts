@@ -5,8 +5,8 @@ import { sleep } from '../processes.js';
 export interface Scenario {
   readonly label: string;
   readonly readers: number;
-  /** The rate of each reader, if the usual one would saturate two cores. */
-  readonly readsPerSecond?: number;
+  /** The rate of each reader. All readers together must not saturate two cores. */
+  readonly readsPerSecond: number;
   /** Whether the server is a cluster of 2 shards with 2 replicas each. Otherwise, it is a standalone node. */
   readonly isCluster?: boolean;
   /** Disturbs one reader. It is called before the first delete, and `deleting` resolves after the last one. */
@@ -15,13 +15,15 @@ export interface Scenario {
 
 const THROTTLE = { stoppedMs: 90, runningMs: 10 };
 
+const four = { readers: 4, readsPerSecond: 2000 };
+
 const table = {
-  few: { label: '4 readers', readers: 4 },
-  many: { label: '30 readers', readers: 30, readsPerSecond: 500 },
-  frozen: { label: '4 readers, one frozen', readers: 4, disturb: freeze },
-  throttled: { label: '4 readers, one throttled to a tenth', readers: 4, disturb: throttle },
-  killed: { label: '4 readers, one killed', readers: 4, disturb: async (reader) => reader.kill('SIGKILL') },
-  cluster: { label: '4 readers on a cluster', readers: 4, isCluster: true },
+  few: { label: '4 readers', ...four },
+  many: { label: '30 readers', readers: 30, readsPerSecond: 300 },
+  frozen: { label: '4 readers, one frozen', ...four, disturb: freeze },
+  throttled: { label: '4 readers, one throttled to a tenth', ...four, disturb: throttle },
+  killed: { label: '4 readers, one killed', ...four, disturb: async (reader) => reader.kill('SIGKILL') },
+  cluster: { label: '4 readers on a cluster', ...four, isCluster: true },
 } satisfies Record<string, Scenario>;
 
 export type ScenarioName = keyof typeof table;

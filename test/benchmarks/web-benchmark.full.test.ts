@@ -91,8 +91,15 @@ test(
   },
 );
 
-test('all tables are measured in one run', skipFor(skip), async () => {
-  const tables = ['libraries', 'situations', 'reach', 'risks'];
+test('at a distance and a fixed rate, latency and the round trip are measured', skipFor(skip), async () => {
+  const output = await bench('--situations', 'paced', '--rows', 'default');
+  assert.match(output, /median latency.*99th percentile.*round trip, ms/);
+  assert.equal(rowsOf(output)[1].staleReads, 0, output);
+  assert.doesNotMatch(output, /NaN|undefined|Infinity/);
+});
+
+test('several tables are measured in one run', skipFor(skip), async () => {
+  const tables = ['libraries', 'situations', 'risks'];
   const output = await bench('--tables', tables.join(','), '--trace', trace, '--node', process.execPath);
   for (const table of tables) assert.equal(output.split(`The table of ${table}:`).length, 2, output);
   assert.doesNotMatch(output, /NaN|undefined|Infinity/);
