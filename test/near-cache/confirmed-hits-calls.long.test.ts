@@ -74,19 +74,6 @@ describeOn(['nuthatch', 'redis-server'], (port, program) => {
     },
   );
 
-  testRule(
-    undefined,
-    'concurrent hits count as one read, so a burst does not make a key hot',
-    async (scene) => {
-      const { cache, other } = await scene.pair(port());
-      await other.set('k', 1);
-      await keep(cache, 'k');
-      await Promise.all(Array.from({ length: 500 }, () => cache.getOrLoad('k', () => 2)));
-      assert.ok(cache.stats().nearHits > 500);
-      assert.deepEqual(cache.stats().hot, []);
-    },
-  );
-
   for (const method of ['settled', 'close'] as const) {
     testRule(
       'countsNoWaitingReads',

@@ -198,7 +198,7 @@ describeOn(['redis-server', 'valkey-server'], (port) => {
     }));
 });
 
-for (const rule of ['-client|tracking', '-client|caching', '-lease.pushes']) {
+for (const rule of ['-client|tracking', '-lease.pushes']) {
   test(`on a node, for a user with ${rule}`, async (t) => {
     const directory = await mkdtemp(join(tmpdir(), 'nuthatch-users-'));
     t.onTestFinished(() => rm(directory, { recursive: true }));

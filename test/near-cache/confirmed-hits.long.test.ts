@@ -91,8 +91,9 @@ describeOn(['nuthatch', 'redis-server', 'valkey-server'], (port, program) => {
   }
 
   testRule(
-    'keepsUntrackedValues',
-    'a value that was read before the probe had succeeded is not kept',
+    // A Nuthatch node tracks the reads behind its probe.
+    program === 'nuthatch' ? undefined : 'keepsUntrackedValues',
+    'a value that was read before the probe had succeeded is kept only if it is tracked',
     async (scene) => {
       const { cache, other } = await scene.pair(port());
       await other.setMany({ k: 1, later: 1 });

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import type { Socket } from 'node:net';
 import { afterAll, beforeAll, describe, test } from 'vitest';
 import { type Cache, type CacheOptions, createCache, type Outcome } from '#layers/client';
-import { confirmedHitsOf, keepEverything } from '#src/client/near/working-set.testkit.js';
+import { confirmedHitsOf, keepEverything, withoutLeases } from '#src/client/near/working-set.testkit.js';
 import { mutants } from '#src/client/near/working-set-mutants.testkit.js';
 import { RawConnection } from '../harness/connection.js';
 import { eventually } from '../harness/eventually.js';
@@ -69,7 +69,9 @@ export class Scene {
   readonly prefix = `scene${++scenes}:`;
   /** The messages of the `cacheError` events of all caches. */
   readonly errors: string[] = [];
-  readonly #cleanups: (() => unknown)[] = [keepEverything()];
+  /** Until this is called, every hit waits for a confirmation, also on Nuthatch. */
+  readonly allowLeases = withoutLeases();
+  readonly #cleanups: (() => unknown)[] = [keepEverything(), this.allowLeases];
 
   static async play(scenario: Scenario): Promise<void> {
     const scene = new Scene();
@@ -116,6 +118,8 @@ class Wire {
   proxy!: TcpProxy;
   /** Changes a reply or a push, which is passed as Latin-1. Return '' to drop it. */
   rewrite = (frame: string): string => frame;
+  /** Receives each reply or push as the server sends it, even if it is held back. */
+  onFrame: ((frame: Buffer) => unknown) | undefined;
   /** While this is set, the next script is sent only after the function has finished. */
   beforeScript: (() => Promise<unknown>) | undefined;
   #held: (() => void)[] | undefined;
@@ -160,6 +164,7 @@ class Wire {
       },
       onServerData: (chunk) => {
         for (const frame of replies.feed(chunk)) {
+          this.onFrame?.(frame);
           const send = (): void => void client.write(this.rewrite(frame.toString('latin1')), 'latin1');
           if (this.#held === undefined) send();
           else this.#held.push(send);

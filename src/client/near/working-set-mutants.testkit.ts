@@ -1,15 +1,17 @@
 /**
- * Each mutant disables one rule of confirmed hits (local-values.ts and changes/hit-confirmer.ts). A test that still passes with
+ * Each mutant disables one rule of leased and confirmed hits (local-values.ts and changes/hit-confirmer.ts). A test that still passes with
  * the mutant does not protect the rule.
  */
 import { AsyncResource } from 'node:async_hooks';
 import { type Confirmation, HitConfirmer } from '../../engines/changes/hit-confirmer.js';
+import { NuthatchDriver } from '../../engines/drivers/nuthatch/nuthatch-driver.js';
 import { PushProbe } from '../../engines/drivers/redis/push-probe.js';
 import { LoadBatch } from '../load/load-batch.js';
 import { LocalState } from '../load/local-state.js';
 import { Reader } from '../load/reader.js';
 import { type Mutant, override } from '../mutant.testkit.js';
 import { LocalValues } from './local-values.js';
+import { Source } from './sources.js';
 import { NearCache } from './table/near-cache.pure.js';
 import { WaitingReads } from './waiting-reads.pure.js';
 
@@ -97,6 +99,24 @@ export const mutants = {
       ),
     )();
   },
+  overstaysLease: override(Source, 'renew', () => () => true),
+  keepsUntrackedFills: override(
+    NuthatchDriver,
+    'fill',
+    (fill) =>
+      function (this: NuthatchDriver, key, token, payload, deadlineMs) {
+        return fill.call(this, key, token, { ...payload, isKept: false }, deadlineMs);
+      },
+  ),
+  sharesHitsWithoutLease: override(
+    LocalValues,
+    'enter',
+    (enter) =>
+      function (this: LocalValues, ...entry) {
+        enter.apply(this, entry);
+        return true;
+      },
+  ),
   letsWritesOvertake: override(WaitingReads, 'send', () => () => {}),
   restartsDeadline: confirming((confirm, key) =>
     confirm(key)?.then((outcome) => ({ ...outcome, leftMs: undefined })),

@@ -1,4 +1,5 @@
 /** Lets tests use the working set without first sending thousands of reads. */
+import { NuthatchStream } from '../../engines/changes/nuthatch-stream.js';
 import { type Cache, internalsOf } from '../cache.js';
 import { override } from '../mutant.testkit.js';
 import { Admission } from './policy/admission.pure.js';
@@ -16,6 +17,9 @@ export const keepEverything = override(
       return true;
     },
 );
+
+/** Makes a Nuthatch node grant no read leases, as it does for a slow process. A probe is a confirmation that asks for none. */
+export const withoutLeases = override(NuthatchStream, 'confirm', () => NuthatchStream.prototype.probe);
 
 /** Returns the number of reads that the working set of a cache has served. */
 export function confirmedHitsOf(cache: Cache): number {

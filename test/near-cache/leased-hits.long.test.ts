@@ -1,0 +1,76 @@
+/** The rules for the hits that the default near cache serves under a read lease. */
+import assert from 'node:assert/strict';
+import type { Cache } from '#layers/client';
+import { eventually } from '../harness/eventually.js';
+import { describeOn, keep, outcomeOfGet, testRule } from './confirmed-hits.testkit.js';
+
+/** Reads a key until a hit is counted before its call returns, which shows that it has not waited for the node. */
+async function lease(cache: Cache, key: string): Promise<void> {
+  const isLeased = async (): Promise<boolean> => {
+    await cache.get(key);
+    const { nearHits } = cache.stats();
+    const read = cache.get(key);
+    const hasHit = cache.stats().nearHits > nearHits;
+    await read;
+    return hasHit;
+  };
+  await eventually(isLeased, `${key} is served under a read lease`);
+}
+
+describeOn(['nuthatch'], (port) => {
+  const changes = {
+    set: (other: Cache) => other.set('k', 2),
+    delete: (other: Cache) => other.delete('k'),
+    deleteByTag: (other: Cache) => other.deleteByTag('tag'),
+  };
+  for (const [name, change] of Object.entries(changes)) {
+    testRule(
+      'overstaysLease',
+      `${name} waits for the lease of a process that receives nothing`,
+      async (scene) => {
+        scene.allowLeases();
+        const { cache, wire, other } = await scene.pair(port());
+        await other.set('k', 1, { tags: ['tag'] });
+        await lease(cache, 'k');
+        wire.hold();
+        await change(other);
+        const read = cache.getOrLoad('k', () => 2);
+        wire.release();
+        assert.equal(await read, 2);
+      },
+    );
+
+    testRule(
+      'keepsUntrackedFills',
+      `a loaded value is kept at once, until ${name} in another process`,
+      async (scene) => {
+        scene.allowLeases();
+        const { cache, other } = await scene.pair(port());
+        await cache.getOrLoad('k', () => 1, { tags: ['tag'] });
+        await cache.settled();
+        assert.equal(await outcomeOfGet(cache, 'k'), 'near');
+        await change(other);
+        assert.equal(await cache.getOrLoad('k', () => 2), 2);
+      },
+    );
+  }
+
+  testRule(
+    'sharesHitsWithoutLease',
+    'without a lease, a caller that joins a read late does not get its value',
+    async (scene) => {
+      const { cache, wire, other } = await scene.pair(port());
+      await other.setMany({ k: 1, first: 1 });
+      await keep(cache, 'first');
+      let isAnswered = false;
+      wire.hold();
+      wire.onFrame = (frame) => (isAnswered ||= frame.includes('hit'));
+      const early = cache.getOrLoad('k', () => 0);
+      await eventually(() => isAnswered, 'the node has answered the read');
+      await other.set('k', 2);
+      const late = cache.getOrLoad('k', () => 0);
+      wire.release();
+      assert.deepEqual([await early, await late], [1, 2]);
+    },
+  );
+});
