@@ -71,6 +71,8 @@ describeOn(['nuthatch', 'redis-server', 'valkey-server'], (port, program) => {
     await other.set('k', 1);
     await keep(cache, 'k');
     await call(port(), 'FLUSHALL');
+    // A read that is still waiting when the push arrives goes to the server in any case.
+    await cache.get('after the push');
     assert.equal(await cache.get('k'), undefined);
   });
 
