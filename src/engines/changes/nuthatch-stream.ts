@@ -93,6 +93,7 @@ export class NuthatchStream implements ChangeStream, ConfirmProtocol {
     this.#lease = new ReadLease();
   }
 
+  /** Even a closed connection makes its node untrusted, because the `farewell` promises that no value is served any more. */
   disconnected(): void {
     this.#tracking = 'off';
     this.confirmer.reset();
@@ -116,10 +117,7 @@ export class NuthatchStream implements ChangeStream, ConfirmProtocol {
     if (note === 'nolease') return;
     // The client's own deletes do not wait for it, so their acknowledgements can share a later write.
     this.#isAckAwaited ||= !isOwn;
-    if (this.#isAckPlanned) return;
-    this.#isAckPlanned = true;
-    // This is cheaper than queueMicrotask, which creates an AsyncResource.
-    void RESOLVED.then(this.#acknowledge);
+    this.#planAck();
   }
 
   probe(_key: string, deadlineMs: number): Promise<boolean> {
@@ -153,11 +151,21 @@ export class NuthatchStream implements ChangeStream, ConfirmProtocol {
       this.#tracking = 'on';
       if (!lease.answered(sentLeaseMs, count, grantedMs)) {
         lease.resumeFrom(count);
+        // Deletes wait for the lost pushes. Dropping all values makes up for those, and the next probe is a second away.
+        this.#isAckAwaited = true;
+        this.#planAck();
         return this.#distrust();
       }
       if (grantedMs > 0) this.#sink.onTrusted(sentMs, this.#node, lease.untilMs);
       return true;
     });
+  }
+
+  #planAck(): void {
+    if (this.#isAckPlanned) return;
+    this.#isAckPlanned = true;
+    // This is cheaper than queueMicrotask, which creates an AsyncResource.
+    void RESOLVED.then(this.#acknowledge);
   }
 
   readonly #invalidate = (key: string | undefined): void => this.#sink.onInvalidated(key, this.#node);

@@ -103,10 +103,11 @@ export class RedisStream implements ChangeStream {
   disconnected(): void {
     this.own?.reset();
     this.#heartbeat?.stop();
-    this.#confirmer?.reset();
     const { connection, sink, node } = this.#options;
     // Whoever closes a connection has dropped its values, and may have given the number of its node to another one.
-    if (this.tracksAll && connection.state !== 'closed') sink.onUntrusted(node);
+    if (connection.state === 'closed') return;
+    this.#confirmer?.reset();
+    if (this.tracksAll) sink.onUntrusted(node);
   }
 
   pushed([, keys]: readonly Reply<string>[]): void {
