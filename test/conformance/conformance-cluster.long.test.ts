@@ -2,4 +2,9 @@
 import { startClusterWorld } from './cluster-world.js';
 import { testEngine } from './conformance.js';
 
-testEngine('a Nuthatch cluster', startClusterWorld, { freesOnClose: true, readsPlainly: true, tracks: true });
+testEngine('a Nuthatch cluster', startClusterWorld, {
+  freesOnClose: true,
+  readsPlainly: true,
+  tracks: true,
+  confirmsHits: true,
+});

@@ -7,7 +7,7 @@ import { startRedisClusterWorld } from './redis-cluster-world.js';
 
 /** More programs can be given, such as NUTHATCH_REDIS_SERVERS=/opt/redis8/bin/redis-server. */
 const given = process.env.NUTHATCH_REDIS_SERVERS?.split(',') ?? [];
-const traits = { freesOnClose: false, readsPlainly: false, tracks: true };
+const traits = { freesOnClose: false, readsPlainly: false, tracks: true, confirmsHits: true };
 
 for (const program of ['redis-server', ...(isFullRun ? ['valkey-server'] : []), ...given]) {
   if (program === 'valkey-server' && !installed(program)) continue;

@@ -6,4 +6,4 @@ import { startNuthatchWorld } from './nuthatch-world.js';
 const traits = { freesOnClose: true, readsPlainly: true, tracks: true };
 
 testEngine('memory of this process', memoryWorld('one'), traits);
-testEngine('a Nuthatch node', startNuthatchWorld, traits);
+testEngine('a Nuthatch node', startNuthatchWorld, { ...traits, confirmsHits: true });

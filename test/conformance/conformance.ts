@@ -5,6 +5,7 @@
  */
 import { afterAll, beforeAll, describe, test } from 'vitest';
 import { skipFor } from '../harness/skip.js';
+import { changeStreams } from './change-streams.js';
 import { connectionFailures } from './connection-failures.js';
 import { counters } from './counters.js';
 import { failedLoads } from './failed-loads.js';
@@ -35,7 +36,7 @@ export function testEngine(
       await world.stop();
     });
     const parts = [leases, fences, invalidations, values, counters, tags, connectionFailures, failedLoads];
-    if (traits.tracks) parts.push(tracking, hotKeys);
+    if (traits.tracks) parts.push(tracking, hotKeys, changeStreams);
     for (const cases of parts) {
       for (const [title, body] of Object.entries<Cases[string]>(cases)) {
         test(title, async () => {

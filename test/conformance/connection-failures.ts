@@ -110,8 +110,14 @@ export const connectionFailures: Cases = {
     const key = stage.key();
     await a.put(key, 1);
     await a.hit(key);
-    const told = a.told.length;
+    const before = a.told.length;
     a.engine.close();
+    // Closing releases a read lease, so the near cache may be told to stop serving the node's values.
+    assert.deepEqual(
+      a.told.slice(before).filter(({ what }) => what !== 'untrusted'),
+      [],
+    );
+    const told = a.told.length;
     a.engine.close();
     await assert.rejects(a.engine.ready(), failsWith(['CLOSED'], false));
     await assert.rejects(a.read(key), failsWith(['CLOSED'], false));

@@ -1,13 +1,11 @@
-/** In the near cache's mode 'hot', an engine need not track other keys, provided that it marks their answers as untracked. */
+/** An engine need not track the keys that the near cache does not want, provided that their answers cannot be kept. */
 
 import assert from 'node:assert/strict';
 import { ALL_VALUES } from '#src/engines/changes/interest.testkit.js';
 import type { Cases } from './conformance.js';
 
-const UNTRACKED = -1;
-
 export const hotKeys: Cases = {
-  async 'changes are reported for keys in the near cache, and for any other key whose answer is not marked as untracked'(
+  async 'changes are reported for keys in the near cache, and for any other key whose answer may be kept'(
     stage,
   ) {
     const other = await stage.client();
@@ -22,10 +20,10 @@ export const hotKeys: Cases = {
     const answers = await Promise.all(keys.map((key) => client.read(key, 'look')));
     hot.clear();
     for (const key of keys) await other.remove(key);
-    for (const [i, { status, value, stamp }] of answers.entries()) {
-      assert.deepEqual([status, value], ['hit', i]);
-      if (i % 3 === 0) assert.notEqual(stamp, UNTRACKED);
-      if (stamp !== UNTRACKED) await client.hears('invalidated', keys[i]);
+    for (const [i, answer] of answers.entries()) {
+      assert.deepEqual([answer.status, answer.value], ['hit', i]);
+      if (i % 3 === 0) assert.ok(client.mayKeep(answer), keys[i]);
+      if (client.mayKeep(answer)) await client.hears('invalidated', keys[i]);
     }
   },
 };

@@ -21,7 +21,8 @@ export function testOnRedis(ways: Readonly<Record<string, RedisWay>>): void {
     const count = program === 'valkey-server' && !isFullRun ? 1 : undefined;
     for (const [name, { make, tracks }] of Object.entries(ways).slice(0, count)) {
       const start = () => startRedisWorld(program, make());
-      testEngine(`${program}, ${name}`, start, { freesOnClose: false, readsPlainly: false, tracks }, skip);
+      const traits = { freesOnClose: false, readsPlainly: false, tracks, confirmsHits: tracks };
+      testEngine(`${program}, ${name}`, start, traits, skip);
     }
   }
 }

@@ -34,7 +34,7 @@ const ways: Readonly<Record<string, Change>> = {
   },
   'a fill': async (client, key) => {
     await client.remove(key);
-    assert.equal(await client.fill(key, await client.lease(key), 'old'), true);
+    assert.equal(await client.fill(key, await client.lease(key), 'old', { isKept: true }), true);
   },
 };
 

@@ -20,6 +20,7 @@ import {
   type Payload,
   type ReadMode,
   returnAnswer,
+  UNTRACKED,
 } from '#src/engines/drivers/engine.js';
 import { eventually } from '../harness/eventually.js';
 
@@ -54,12 +55,22 @@ export interface EngineTraits {
   readonly readsPlainly: boolean;
   /** True if the engine can report changed keys to a near cache. */
   readonly tracks: boolean;
+  /** True if the engine can confirm hits, and so serves a near cache that does not accept pushes alone. */
+  readonly confirmsHits?: boolean;
 }
 
 interface Told {
-  readonly what: 'woken' | 'invalidated' | 'untrusted' | 'reachable' | 'unreachable';
+  readonly what: 'woken' | 'invalidated' | 'untracked' | 'untrusted' | 'reachable' | 'unreachable';
   readonly key: string | undefined;
   /** The number of answers and notifications that came before this one. */
+  readonly at: number;
+}
+
+/** A call of `onTrusted`. */
+interface Proof {
+  readonly sinceMs: number;
+  readonly node: number;
+  readonly leasedUntilMs: number | undefined;
   readonly at: number;
 }
 
@@ -67,6 +78,7 @@ interface Told {
 export class EngineClient implements EngineListener {
   readonly engine: Engine;
   readonly told: Told[] = [];
+  readonly proofs: Proof[] = [];
   /** The number of answers and notifications so far. The stamp of a read is this number at the time of its answer. */
   #at = 0;
 
@@ -77,12 +89,6 @@ export class EngineClient implements EngineListener {
       ...options,
     };
     this.engine = connect(all, this);
-  }
-
-  onUntracked(): void {}
-
-  takeUsage(): Usage {
-    return NO_USAGE;
   }
 
   read(key: string, mode: ReadMode = 'lease'): Promise<Answer> {
@@ -146,6 +152,13 @@ export class EngineClient implements EngineListener {
     return this.engine.clear(prefix, DEADLINE_MS);
   }
 
+  /** Returns true if a near cache may keep the value in this answer. */
+  mayKeep({ status, stamp, node, confirmer }: Answer): boolean {
+    if (status !== 'hit' || stamp === UNTRACKED) return false;
+    const isTrustedOnPushes = this.proofs.some((one) => one.node === node && one.leasedUntilMs === undefined);
+    return confirmer !== undefined || isTrustedOnPushes;
+  }
+
   count(what: Told['what'], key?: string): number {
     return this.told.filter((one) => one.what === what && (key === undefined || one.key === key)).length;
   }
@@ -167,7 +180,17 @@ export class EngineClient implements EngineListener {
     this.#note('untrusted');
   }
 
-  onTrusted(): void {}
+  onUntracked(key: string): void {
+    this.#note('untracked', key);
+  }
+
+  onTrusted(sinceMs: number, node: number, leasedUntilMs?: number): void {
+    this.proofs.push({ sinceMs, node, leasedUntilMs, at: ++this.#at });
+  }
+
+  takeUsage(): Usage {
+    return NO_USAGE;
+  }
 
   onReachability(problem: Error | undefined): void {
     this.#note(problem === undefined ? 'reachable' : 'unreachable');
@@ -196,7 +219,7 @@ export class Stage {
   }
 
   async client(options: Partial<EngineOptions> = {}): Promise<EngineClient> {
-    const wanted = this.traits.tracks ? options : { ...options };
+    const wanted = this.traits.tracks ? options : { ...options, near: undefined };
     const client = new EngineClient((all, host) => this.world.connect(all, host), wanted);
     this.#clients.push(client);
     await client.engine.ready();

@@ -66,7 +66,7 @@ export interface Usage {
   readonly hotKeys: readonly (readonly [key: string, hits: number])[];
   /** The number of hits on keys that are not hot. */
   readonly otherHits: number;
-  /** The keys that are due to be reported as used (see near/table/used-keys.pure.ts). */
+  /** The keys that are due to be reported as used (see client/near/table/used-keys.pure.ts). */
   readonly usedKeys: readonly UsedKey[];
 }
 

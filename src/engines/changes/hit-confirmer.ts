@@ -12,8 +12,8 @@
  *
  *   unproven ── a probe succeeds in time ──> proven ── a confirmation fails, or the connection breaks ──> unproven
  *
- * No read waits for a probe. While the connection is unproven, reads go to the server as usual, and are not tracked. A slow
- * server, an old one or a missing permission therefore costs at most the reads of one confirmation.
+ * No read waits for a probe. While the connection is unproven, reads go to the server as usual, and only those right behind a
+ * probe can be tracked. A slow server, an old one or a missing permission therefore costs at most the reads of one confirmation.
  */
 import { DoublingPauses } from '../../base/index.js';
 import type { Reply } from '../../resp/index.js';

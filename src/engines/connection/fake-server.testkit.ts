@@ -106,10 +106,20 @@ export class FakePeer {
     return commands;
   }
 
-  /** Answers the command with which a driver begins to use a near cache. */
+  /** Answers the command with which a driver asks for the tags of values. */
   async answerTags(reply = '+OK\r\n'): Promise<void> {
     assert.deepEqual(await this.request(), ['LEASE.TAGS', 'ON']);
     this.write(reply);
+  }
+
+  /** Answers the commands that precede the first read whose value a near cache wants from a Nuthatch node. */
+  async answerProbe(): Promise<void> {
+    assert.deepEqual(await this.request(), ['CLIENT', 'TRACKING', 'ON', 'NOLOOP', 'OPTIN']);
+    this.write('+OK\r\n');
+    await this.answerTags();
+    assert.deepEqual(await this.request(), ['LEASE.PUSHES', '0', '0']);
+    assert.deepEqual(await this.request(), ['CLIENT', 'CACHING', 'YES']);
+    this.write('*2\r\n:0\r\n:0\r\n+OK\r\n');
   }
 
   /** Waits until the client has closed the connection. */

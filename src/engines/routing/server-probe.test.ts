@@ -50,7 +50,12 @@ async function withProbe(
       createRedisDriver: (_server, all, host, what) => {
         found.push(what);
         hosts.push(host);
-        return new MemoryDriver(new CacheMemory({ maxBytes: 2 ** 20, time }), all, host);
+        // With a near cache, this stand-in would call its listener from its constructor, which no Redis driver does.
+        return new MemoryDriver(
+          new CacheMemory({ maxBytes: 2 ** 20, time }),
+          { ...all, near: undefined },
+          host,
+        );
       },
     },
   );
@@ -95,19 +100,12 @@ test('calls are rejected and ready() waits until a Nuthatch node has been recogn
     const probe = await askedBy(server);
     await assert.rejects(engine.remove('k', 100), code('NOT_CONNECTED'));
     probe.write(NUTHATCH);
-    assert.deepEqual(
-      await probe.request(),
-      ['CLIENT', 'TRACKING', 'ON', 'NOLOOP'],
-      'over the same connection',
-    );
-    assert.deepEqual(await probe.request(), ['LEASE.ACKS', 'PUSH']);
-    probe.write('+OK\r\n+OK\r\n');
+    assert.deepEqual(await probe.request(), ['LEASE.ACKS', 'PUSH'], 'over the same connection');
+    probe.write('+OK\r\n');
     await ready;
-    await probe.answerTags();
-    assert.deepEqual(await probe.request(), ['LEASE.PUSHES', '0']);
-    probe.write(':0\r\n');
     assert.equal(engine.description, `nuthatch 0.3.1 at 127.0.0.1:${server.port}`);
     const read = engine.read('k', 'lease', 100, returnAnswer);
+    await probe.answerProbe();
     assert.deepEqual(await probe.request(), ['LEASE.GET', 'k']);
     probe.write(MISS);
     assert.deepEqual([(await read).status, (await read).node], ['miss', 2]);

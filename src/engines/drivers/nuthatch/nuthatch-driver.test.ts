@@ -33,14 +33,8 @@ async function withDriver(
   const driver = new NuthatchDriver({ port: server.port, time }, options, listener);
   try {
     const peer = await server.peer();
-    const commands = await peer.greet(tracks ? 2 : 1);
-    if (tracks) assert.deepEqual(commands.at(3), ['CLIENT', 'TRACKING', 'ON', 'NOLOOP']);
+    await peer.greet(1);
     await driver.ready();
-    if (tracks) {
-      await peer.answerTags('+OK\r\n');
-      assert.deepEqual(await peer.request(), ['LEASE.PUSHES', '0']);
-      peer.write(':0\r\n');
-    }
     assert.deepEqual(told.splice(0), ['reachable 3']);
     await body({ driver, peer, time, told });
   } finally {
@@ -111,13 +105,19 @@ test('TTLs are sent as integers within the limits of the node', async () => {
 
 test('pushes and replies are reported in the order in which they arrive', async () => {
   await withDriver({ tracks: true }, async ({ driver, peer, told }) => {
+    const first = driver.read('first', 'look', 1_000, returnAnswer);
+    await peer.answerProbe();
+    await peer.request();
+    peer.write(`*1\r\n${bulk('miss')}`);
+    await first;
+    told.length = 0;
     const handler = {
       onAnswer: ({ status }: Answer) => told.push(status),
       onError: (error: unknown) => assert.fail(String(error)),
     };
     const reads = [driver.read('a', 'lease', 1_000, handler), driver.read('b', 'look', 1_000, handler)];
-    assert.deepEqual(await peer.request(), ['LEASE.GET', 'a']);
-    assert.deepEqual(await peer.request(), ['LEASE.GET', 'b', 'NOLEASE']);
+    assert.deepEqual(await peer.request(), ['LEASE.GET', 'a', 'KEEP']);
+    assert.deepEqual(await peer.request(), ['LEASE.GET', 'b', 'NOLEASE', 'KEEP']);
     peer.write(
       '*4\r\n$3\r\nhit\r\n$1\r\n1\r\n:5\r\n:0\r\n>2\r\n$10\r\ninvalidate\r\n*2\r\n$1\r\na\r\n$1\r\nb\r\n' +
         '>3\r\n$5\r\nlease\r\n$1\r\nw\r\n$6\r\nfilled\r\n*1\r\n$4\r\nmiss\r\n>2\r\n$10\r\ninvalidate\r\n_\r\n',

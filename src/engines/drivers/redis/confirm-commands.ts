@@ -1,5 +1,5 @@
 /**
- * The commands that confirm hits on Redis and Valkey (see changes/hit-confirmer.ts). PING would not do, because a server also
+ * The commands that confirm hits on Redis and Valkey (see ../../changes/hit-confirmer.ts). PING would not do, because a server also
  * answers it when its values are no longer the current ones.
  *
  *   a standalone server, or one of Sentinel   ROLE shows that it is still a primary. LATENCY HISTOGRAM shows that nobody
