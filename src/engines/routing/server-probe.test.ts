@@ -266,7 +266,7 @@ test('after a reconnect the server is asked again, and a different kind of serve
     const probe = await askedBy(server);
     assert.equal(found.length, 1, 'it is the same');
     told.length = 0;
-    probe.write(`${NUTHATCH}+OK\r\n+OK\r\n`);
+    probe.write(`${NUTHATCH}+OK\r\n`);
     await eventually(() => engine.description.startsWith('nuthatch'), 'the other engine was made');
     await engine.ready();
     assert.equal(engine.description, `nuthatch 0.3.1 at 127.0.0.1:${server.port}`);
@@ -282,7 +282,7 @@ for (const [what, greeting] of [
     await withProbe(async ({ server, engine, time, told }) => {
       const ready = engine.ready();
       const first = await askedBy(server);
-      first.write(`${NUTHATCH}+OK\r\n+OK\r\n`);
+      first.write(`${NUTHATCH}+OK\r\n`);
       await ready;
       first.close();
       await eventually(() => told.includes('unreachable 2'), 'the loss was reported');
@@ -290,7 +290,7 @@ for (const [what, greeting] of [
       time.advance(50);
       const second = await server.peer();
       await second.request();
-      second.write(greeting + '+OK\r\n'.repeat(4));
+      second.write(greeting + '+OK\r\n'.repeat(3));
       await askedBy(server);
       assert.deepEqual(told, ['untrusted 2']);
       await assert.rejects(engine.remove('k', 100), code('NOT_CONNECTED'));
