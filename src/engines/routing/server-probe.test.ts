@@ -50,7 +50,12 @@ async function withProbe(
       createRedisDriver: (_server, all, host, what) => {
         found.push(what);
         hosts.push(host);
-        return new MemoryDriver(new CacheMemory({ maxBytes: 2 ** 20, time }), all, host);
+        // With a near cache, this stand-in would call its listener from its constructor, which no Redis driver does.
+        return new MemoryDriver(
+          new CacheMemory({ maxBytes: 2 ** 20, time }),
+          { ...all, near: undefined },
+          host,
+        );
       },
     },
   );
@@ -95,19 +100,12 @@ test('calls are rejected and ready() waits until a Nuthatch node has been recogn
     const probe = await askedBy(server);
     await assert.rejects(engine.remove('k', 100), code('NOT_CONNECTED'));
     probe.write(NUTHATCH);
-    assert.deepEqual(
-      await probe.request(),
-      ['CLIENT', 'TRACKING', 'ON', 'NOLOOP'],
-      'over the same connection',
-    );
-    assert.deepEqual(await probe.request(), ['LEASE.ACKS', 'PUSH']);
-    probe.write('+OK\r\n+OK\r\n');
+    assert.deepEqual(await probe.request(), ['LEASE.ACKS', 'PUSH'], 'over the same connection');
+    probe.write('+OK\r\n');
     await ready;
-    await probe.answerTags();
-    assert.deepEqual(await probe.request(), ['LEASE.PUSHES', '0']);
-    probe.write(':0\r\n');
     assert.equal(engine.description, `nuthatch 0.3.1 at 127.0.0.1:${server.port}`);
     const read = engine.read('k', 'lease', 100, returnAnswer);
+    await probe.answerProbe();
     assert.deepEqual(await probe.request(), ['LEASE.GET', 'k']);
     probe.write(MISS);
     assert.deepEqual([(await read).status, (await read).node], ['miss', 2]);
@@ -268,7 +266,7 @@ test('after a reconnect the server is asked again, and a different kind of serve
     const probe = await askedBy(server);
     assert.equal(found.length, 1, 'it is the same');
     told.length = 0;
-    probe.write(`${NUTHATCH}+OK\r\n+OK\r\n`);
+    probe.write(`${NUTHATCH}+OK\r\n`);
     await eventually(() => engine.description.startsWith('nuthatch'), 'the other engine was made');
     await engine.ready();
     assert.equal(engine.description, `nuthatch 0.3.1 at 127.0.0.1:${server.port}`);
@@ -284,7 +282,7 @@ for (const [what, greeting] of [
     await withProbe(async ({ server, engine, time, told }) => {
       const ready = engine.ready();
       const first = await askedBy(server);
-      first.write(`${NUTHATCH}+OK\r\n+OK\r\n`);
+      first.write(`${NUTHATCH}+OK\r\n`);
       await ready;
       first.close();
       await eventually(() => told.includes('unreachable 2'), 'the loss was reported');
@@ -292,7 +290,7 @@ for (const [what, greeting] of [
       time.advance(50);
       const second = await server.peer();
       await second.request();
-      second.write(greeting + '+OK\r\n'.repeat(4));
+      second.write(greeting + '+OK\r\n'.repeat(3));
       await askedBy(server);
       assert.deepEqual(told, ['untrusted 2']);
       await assert.rejects(engine.remove('k', 100), code('NOT_CONNECTED'));
