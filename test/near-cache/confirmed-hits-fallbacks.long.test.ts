@@ -207,5 +207,11 @@ for (const rule of ['-client|tracking', '-lease.pushes']) {
     const node = await startNuthatch(['--acl-file', file]);
     t.onTestFinished(() => node.stop());
     await assertFallsBack(node.port, async () => ({ url: urlOf(node.port, 'app:pw@') }));
+    await Scene.play(async (scene) => {
+      const cache = await scene.open({ url: urlOf(node.port, 'app:pw@'), near: { maxBytes: '1mb' } });
+      assert.deepEqual(new Set(await readVersions(cache, cache)), new Set(['hit']));
+      assert.equal(scene.errors.length, 1);
+      assert.match(scene.errors[0], /the near cache stays empty.*allow this user/);
+    });
   });
 }

@@ -107,6 +107,12 @@ test('a value that its node does not track is not kept under its read lease', ()
   assert.equal(near.has('untracked'), false);
 });
 
+test('a new value that cannot enter still replaces the previous one', () => {
+  const { near, enter } = withLease();
+  enter('k', 2);
+  assert.equal(near.has('k'), false);
+});
+
 test('a value that consists of many small objects is cached', async () => {
   const value = Array.from({ length: 12_000 }, (_, id) => ({ id, name: `user ${id}` }));
   assert.deepEqual(await withLease(value).near.get('k', 'getOrLoad'), value);

@@ -195,18 +195,16 @@ export class LocalValues {
   }
 
   /**
-   * Keeps a value, unless its key or one of its tags has been invalidated since the stamp was drawn. Without `shared`, it only drops
-   * the previous value. Returns true if the value may be served at once, and so is current for every read that has begun so far.
+   * Keeps a value, unless its key or one of its tags has been invalidated since the stamp was drawn. The previous value is dropped in
+   * any case, because no push follows a fill of this process. Returns true if the value may be served at once, and so is current for
+   * every read that has begun so far.
    */
   enter(key: string, shared: SharedValue | undefined, facts: NearFacts, stamp: number): boolean {
     const { node, tags, confirmer } = facts;
     const nowMs = this.#leaseNow();
     const source = this.#sources.of(node);
-    if (shared === undefined) {
-      this.#table.drop(key);
-      return false;
-    }
-    if (confirmer === undefined && !source.isTrustedOnPushes) return false;
+    this.#table.drop(key);
+    if (shared === undefined || (confirmer === undefined && !source.isTrustedOnPushes)) return false;
     // The number of the node has passed to another connection, whose confirmations say nothing about the earlier entries.
     if (confirmer !== source.confirmer && source.confirmer !== undefined) this.#table.flushNode(node);
     source.confirmer = confirmer;

@@ -10,6 +10,7 @@
  * An in-memory cache reports each change at once.
  */
 import type { Reply } from '../../resp/index.js';
+import type { ClientError } from '../errors/errors.js';
 
 /** The events of a connection that its stream needs. */
 export interface ChangeStream {
@@ -51,6 +52,8 @@ export interface ChangeSink {
    *   `onUntrusted` is called.
    */
   onTrusted(sinceMs: number, node: number, leasedUntilMs?: number): void;
+  /** Called when a server refuses to report changes, although the user has set `near`. None of its values enter the near cache. */
+  onTrackingRefused?(error: ClientError, node: number): void;
   /**
    * Called at the moment when an answer is read. It returns a stamp, which the near cache later uses to check whether
    * the key has been invalidated since.

@@ -176,8 +176,9 @@ export class HitConfirmer {
       if (!isComplete) this.#distrust();
       finish(isComplete);
     };
-    // A server that only just passes would soon fail again.
-    this.#protocol.probe(key, Math.ceil(deadlineMs / 2)).then(onReply, () => finish(false));
+    // A server that only just passes would soon fail again. However, its distance may be the reason why the user has set `near`.
+    const share = this.#parts.interest.trustsPushes ? 1 : 1 / 2;
+    this.#protocol.probe(key, Math.ceil(share * deadlineMs)).then(onReply, () => finish(false));
   }
 
   readonly #report = (): void => {

@@ -19,6 +19,7 @@ import { ReadLease } from '../../base/index.js';
 import type { Reply } from '../../resp/index.js';
 import type { Connection } from '../connection/connection.js';
 import { skipBulk } from '../connection/string-decoders.js';
+import { ClientError, ReplyFailure } from '../errors/errors.js';
 import { leaseClock, type TimeSource } from '../time/time-source.js';
 import {
   type ChangeSink,
@@ -51,6 +52,7 @@ export class NuthatchStream implements ChangeStream, ConfirmProtocol {
   #lease = new ReadLease();
   /** It is 'on' once the node has answered a probe, and so has shown that it tracks keys and understands KEEP. */
   #tracking: 'off' | 'requested' | 'on' = 'off';
+  #hasReportedRefusal = false;
   #isAckPlanned = false;
   /** The key or tag whose invalidation by this client the node has just answered. Its push comes next. */
   #ownName: string | undefined;
@@ -128,7 +130,18 @@ export class NuthatchStream implements ChangeStream, ConfirmProtocol {
       // If the tags of a value are unknown, the near cache drops the value whenever any tag changes.
       this.#connection.call(['LEASE.TAGS', 'ON'], UNAWAITED).catch(ignore);
     }
-    return this.#ask(0, deadlineMs);
+    return this.#ask(0, deadlineMs).catch((error) => {
+      if (error instanceof ReplyFailure && !error.retryable) this.#reportRefusal(error);
+      throw error;
+    });
+  }
+
+  /** The default near cache does without silently, but a user who has set `near` expects hits. */
+  #reportRefusal(cause: ReplyFailure): void {
+    if (this.#hasReportedRefusal || !this.#interest.trustsPushes) return;
+    this.#hasReportedRefusal = true;
+    const message = `The node grants no read leases, so the near cache stays empty. Upgrade it if it runs 0.1.0, or allow this user to call CLIENT TRACKING and LEASE.PUSHES. It has replied: ${cause.reply}`;
+    this.#sink.onTrackingRefused?.(new ClientError('UNSUPPORTED_SERVER', message, { cause }), this.#node);
   }
 
   confirm(_key: string, deadlineMs: number): Promise<boolean> {

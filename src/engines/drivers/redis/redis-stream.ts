@@ -10,13 +10,17 @@
  * server-tracking.ts).
  */
 import type { Reply } from '../../../resp/index.js';
-import { type ChangeStream, forEachInvalidatedKey, type Interest } from '../../changes/change-stream.js';
+import {
+  type ChangeSink,
+  type ChangeStream,
+  forEachInvalidatedKey,
+  type Interest,
+} from '../../changes/change-stream.js';
 import { Heartbeat, PING } from '../../changes/heartbeat.js';
 import { HitConfirmer } from '../../changes/hit-confirmer.js';
 import type { Connection } from '../../connection/connection.js';
 import { type ClientError, ReplyFailure } from '../../errors/errors.js';
 import type { TimeSource } from '../../time/time-source.js';
-import type { EngineListener } from '../engine.js';
 import { clusterConfirmCommands, precededBy, StandaloneConfirmCommands } from './confirm-commands.js';
 import { OwnInvalidations } from './own-invalidations.js';
 import { PushProbe } from './push-probe.js';
@@ -29,7 +33,7 @@ export interface RedisStreamOptions {
   readonly connection: Connection;
   /** This is a function because the driver needs the stream. */
   readonly driver: () => Pick<RedisDriver, 'waits' | 'tags' | 'history'>;
-  readonly sink: EngineListener;
+  readonly sink: ChangeSink;
   readonly interest: Interest | undefined;
   readonly node: number;
   readonly time: TimeSource;

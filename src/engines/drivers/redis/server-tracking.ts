@@ -19,13 +19,13 @@
  * the client has connected.
  */
 import { type Reply, ReplyMap } from '../../../resp/index.js';
+import type { ChangeSink } from '../../changes/change-stream.js';
 import { skipBulk } from '../../connection/string-decoders.js';
 import { ClientError, isDenied, ReplyFailure } from '../../errors/errors.js';
 import { slotOf } from '../../keys/slot-of.js';
 import { pause, type TimeSource } from '../../time/time-source.js';
 import type { CommandSender } from '../command-sender.js';
 import { DenialRetries } from '../denial-retries.js';
-import type { EngineListener } from '../engine.js';
 import type { PushProbe } from './push-probe.js';
 
 /** The command that returns the number of SWAPDB calls. */
@@ -69,7 +69,7 @@ interface Round {
 
 export class ServerTracking {
   readonly #options: ServerTrackingOptions;
-  readonly #listener: EngineListener;
+  readonly #listener: ChangeSink;
   readonly #retries: DenialRetries;
   readonly #probeRetries: DenialRetries;
   #round: Round = { state: 'revoked' };
@@ -81,7 +81,7 @@ export class ServerTracking {
   /** The last known number of SWAPDB calls. */
   #swaps: number | undefined;
 
-  constructor(options: ServerTrackingOptions, listener: EngineListener) {
+  constructor(options: ServerTrackingOptions, listener: ChangeSink) {
     this.#options = options;
     this.#listener = listener;
     this.#retries = new DenialRetries(options.time);
