@@ -12,14 +12,9 @@ import {
 import type { Cache, Peeked } from '../../client/index.js';
 import type { FollowerServices } from '../coordination/follower-services.js';
 import { ClearWatch } from './clear-watch.js';
+import { heapBytesOf } from './result-bytes.js';
 import type { Statement } from './statements.js';
-import {
-  encodeResult,
-  heapBytesOf,
-  QUERY_FORMAT,
-  type TaggedResult,
-  WITNESS_FORMAT,
-} from './stored-results.pure.js';
+import { encodeResult, QUERY_FORMAT, type TaggedResult, WITNESS_FORMAT } from './stored-results.pure.js';
 
 /** A result in the memory of this process. */
 export interface KeptResult extends TaggedResult, MemoryEntry {
