@@ -281,13 +281,14 @@ export class LocalValues {
     };
   }
 
+  /** Unlike `stats`, this includes the hits on the library's own records. */
   get hits(): number {
-    return this.#hits - this.#uncountedHits;
+    return this.#hits;
   }
 
   stats(): NearStats & StalenessStats {
     return {
-      hits: this.hits,
+      hits: this.#hits - this.#uncountedHits,
       misses: this.#misses,
       ...this.#table.stats(),
       maxBytes: this.policy.maxBytes,

@@ -167,10 +167,10 @@ export class NuthatchStream implements ChangeStream, ConfirmProtocol {
       // If the tags of a value are unknown, the near cache drops the value whenever any tag changes.
       this.#connection.call(['LEASE.TAGS', 'ON'], UNAWAITED).catch(ignore);
     }
-    return this.#ask(0, deadlineMs).catch((error) => {
-      if (error instanceof ReplyFailure && !error.retryable) this.#reportRefusal(error);
-      throw error;
-    });
+    const probed = this.#ask(0, deadlineMs);
+    // The result is not chained, because the confirmer has to see it before the callers of the reads behind it continue.
+    probed.catch((error) => error instanceof ReplyFailure && !error.retryable && this.#reportRefusal(error));
+    return probed;
   }
 
   /** The default near cache does without silently, but a user who has set `near` expects hits. */
