@@ -88,6 +88,14 @@ test('after its read lease, a value needs a confirmation from its own connection
   );
 });
 
+test('under a read lease, one reader of a value that is due for an early refresh goes to the server', () => {
+  const { near, confirmer, enter, pass } = withLease();
+  enter('due', 1, { confirmer, freshMs: 40, loadMs: 1_000_000, refreshes: true });
+  pass(39);
+  assert.deepEqual([near.get('due', 'getOrLoad'), near.confirm('due', undefined)], [undefined, undefined]);
+  assert.notEqual(near.get('due', 'getOrLoad'), undefined);
+});
+
 test('the loss of trust ends a read lease, also for the values that enter later', () => {
   const { near, confirmer, enter } = withLease();
   near.distrust(0);

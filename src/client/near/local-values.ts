@@ -61,7 +61,7 @@ export interface LocalValuesParts {
 const MAX_EVENT_MS = 10;
 /** Updating the LRU order takes several reads of cold memory, so most hits skip it. */
 const HITS_PER_MOVE = 8;
-/** A pushed value costs about half as much as a read. */
+/** A pushed value that nobody reads is wasted, so a value must have had this many hits for the next one to be wanted. */
 const BUSY_HITS = 2;
 
 export class LocalValues {
@@ -112,23 +112,27 @@ export class LocalValues {
     const slot = table.slotOf(key);
     if (slot === undefined) return undefined;
     const kept = table.handleAt(slot);
-    const nowMs = this.policy.readsClockForEachHit ? this.#exactNow() : this.#clock.now();
+    const nowMs = this.#nowForLease();
     if (nowMs >= kept.source.renewAtMs && !kept.source.renew(nowMs)) return undefined;
     if (untilMs !== undefined && nowMs >= untilMs) return undefined;
     return this.#hit(key, slot, kept, nowMs, reader, schema) ? kept.promiseForReader() : undefined;
   }
 
   /** Returns Infinity, at which every read lease has ended, if the event loop has been blocked for too long. */
-  #exactNow(): number {
+  #nowForLease(): number {
+    if (!this.policy.readsClockForEachHit) return this.#clock.now();
     const nowMs = this.#clock.exact();
     return this.#clock.heldUpMs < MAX_EVENT_MS ? nowMs : Number.POSITIVE_INFINITY;
   }
 
-  /** Asks for a confirmation if the key has an entry that `get` could not serve. */
+  /** Asks for a confirmation if the key has an entry that `get` could not serve for lack of a read lease. */
   confirm(key: string, schema: Schema | undefined): Promise<Confirmation> | undefined {
     const kept = this.#table.peek(key);
     if (kept === undefined || this.#isClosed || !isAccepted(schema, kept.schema)) return undefined;
-    return this.#table.has(key, this.#clock.now()) ? kept.source.confirmer?.confirm(key) : undefined;
+    const { untilMs, confirmer } = kept.source;
+    // Under a read lease, `get` has missed because the value is due for an early refresh, which only the server can start.
+    if (untilMs > Number.NEGATIVE_INFINITY && this.#nowForLease() < untilMs) return undefined;
+    return this.has(key) ? confirmer?.confirm(key) : undefined;
   }
 
   /** Returns the key's value, or NOT_KEPT. After a hit, check `isRefreshDue`. */

@@ -105,7 +105,7 @@ export class Admission {
     if (hits === 2) this.#setHistory(hashText(key), 0);
   }
 
-  /** Call this once a second, with the number of values in the working set. Unless the state is then `keeping`, drop them. */
+  /** Call this once a second, with the number of values in the working set. If the state stops being `keeping`, drop them. */
   tick(entries: number): void {
     if (this.reads < WINDOW_READS) return;
     if (this.#state === 'keeping') this.#settleBalance(this.#entriesBefore + this.#entered - entries);
