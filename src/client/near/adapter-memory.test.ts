@@ -4,6 +4,7 @@ import { AdapterMemory } from './adapter-memory.js';
 import { processBudget } from './table/process-budget.js';
 
 test('a loop that does not quite fit stays within the budget, and keeps most of its hits', () => {
+  const othersBytes = processBudget.bytes;
   const memory = new AdapterMemory();
   const entry = { tags: ['tag'], bytes: processBudget.maxBytes / 2_400, untilMs: 1 };
   const keys = Array.from({ length: 2_900 }, (_, i) => `key ${i}`);
@@ -18,5 +19,5 @@ test('a loop that does not quite fit stays within the budget, and keeps most of 
     processBudget.bytes > 0.99 * processBudget.maxBytes && processBudget.bytes <= processBudget.maxBytes,
   );
   memory.drop(undefined);
-  assert.equal(processBudget.bytes, 0);
+  assert.equal(processBudget.bytes, othersBytes);
 });

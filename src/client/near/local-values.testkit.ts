@@ -1,4 +1,5 @@
 /** A near cache without an engine. The test plays the change streams, and sets the time. */
+import { onTestFinished } from 'vitest';
 import { Random } from '../../base/index.js';
 import type { HitConfirmer } from '../../engines/changes/hit-confirmer.js';
 import { ManualTime } from '../../engines/connection/fake-server.testkit.js';
@@ -28,6 +29,7 @@ export function stageOf(
     { kind: 'all', maxBytes: 2 ** 23, ttlMs: 60_000, provenTtlMs: 60_000, copy: false, ...options },
     { serializer, time, random, deadlineMs: 200, createHotKeys },
   );
+  onTestFinished(() => near.close());
   const confirmer: Stage['confirmer'] = {
     asked: 0,
     confirm() {
