@@ -180,12 +180,6 @@ export class EngineClient implements EngineListener {
     this.#note('untrusted');
   }
 
-  awaitsNext(): boolean {
-    return false;
-  }
-
-  onNext(): void {}
-
   onUntracked(key: string): void {
     this.#note('untracked', key);
   }
