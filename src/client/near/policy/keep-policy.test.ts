@@ -101,7 +101,10 @@ test('a cache that is no longer read releases its values, and keeps its counters
   assert.ok(near.stats().entries > 0);
   for (let second = 0; second < 3; second++) time.advance(1_000);
   assert.ok(evictions > 0);
-  assert.deepEqual([processBudget.bytes, near.stats().entries, near.stats().evictions], [othersBytes, 0, evictions]);
+  assert.deepEqual(
+    [processBudget.bytes, near.stats().entries, near.stats().evictions],
+    [othersBytes, 0, evictions],
+  );
 });
 
 test('invalidations turn it off if they drop values, but not if they concern other keys', () => {
