@@ -7,7 +7,7 @@
  *      │                                                             └── it is slow again ─────────┤
  *      └───────────────────────────── it confirms quickly ─────────────────────────────────────────┘
  *
- * One invalidation is timed at once. A single delay of more than a lease is enough for a pause, but a garbage collection is not.
+ * Only one invalidation is timed at a time. A single delay of more than a lease is enough for a pause, but a garbage collection is not.
  * These rules affect only the speed of hits and writes. Refusing a read lease is always safe.
  *
  * A client that sends heartbeats is never paused, because it cannot confirm hits, and drops all of its values at each refusal.

@@ -32,7 +32,7 @@ export interface Interest {
   readonly deadlineMs: number;
   /** Counts a read that goes to a server that can confirm hits, and returns true if its key should be tracked. */
   readonly wants: (key: string, offersLeases: boolean) => boolean;
-  /** Returns true if the key's value is so much wanted that it should be read from the primary, and with its tags. */
+  /** Returns true if the key's value is always kept. It must then be read from the primary, and with its tags. */
   readonly insistsOn: (key: string) => boolean;
 }
 

@@ -10,7 +10,7 @@
  *     │ LEASE.PUSHES read 0 ───────────────────────> │ ──────────────────────────> reply
  *
  * Only hits ask, so an idle process holds no lease and sends nothing. The count shows that no push was lost. A node without
- * a write lease answers nil, because another node may be changing its keys. It grants a slow process 0 ms, and each hit of that
+ * a write lease answers nil, because another node may be changing its keys. A slow process is granted 0 ms, and each hit of that
  * process then waits for its own confirmation.
  *
  * Tracking is turned on together with the first probe (hit-confirmer.ts), so a process that keeps no value pays nothing for it.
@@ -83,7 +83,7 @@ export class NuthatchStream implements ChangeStream, ConfirmProtocol {
     return isProven;
   }
 
-  /** The probe has yet to show that the node knows KEEP. If it does not, the read would fail. */
+  /** Tracks a read without KEEP, which would fail on a node that lacks that option. The probe has not been answered yet. */
   #announce(read: TrackedRead): void {
     const take = (): void => {
       read.stream = this;
@@ -136,7 +136,7 @@ export class NuthatchStream implements ChangeStream, ConfirmProtocol {
     return probed;
   }
 
-  /** The default near cache does without silently, but a user who has set `near` expects hits. */
+  /** Reports a refusal only if the user has set `near`, and therefore expects hits. */
   #reportRefusal(cause: ReplyFailure): void {
     if (this.#hasReportedRefusal || !this.#interest.trustsPushes) return;
     this.#hasReportedRefusal = true;

@@ -12,7 +12,7 @@ const classes = { Result: pg.Result, Field: class {} } as unknown as ResultClass
 /** The text of a value, by the OID of its type. */
 const texts: Record<number, (n: number) => string> = {
   23: (n) => String(n),
-  25: (n) => `a text of some length, number ${n}`,
+  25: (n) => `a string of some size, number ${n}`,
   701: (n) => `${n}.5`,
   1184: (n) => new Date(1.7e12 + n).toISOString().replace('T', ' ').replace('Z', '+00'),
 };

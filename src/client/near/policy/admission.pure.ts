@@ -10,7 +10,8 @@
  * `watching`. The balance counts in hits: it grows with each hit, and pays for each value that is dropped, for each
  * invalidation that drops any, and for each read that still goes to the server.
  *
- * Unless a value is cheap to try, it is kept only if its key has been read before. A key whose values keep leaving before their second hit, because it
+ * Without read leases or free memory, a value is kept only if its key has been read before.
+ * A key whose values keep leaving before their second hit, because it
  * changes often or its values cannot be kept, has to wait for more and more reads. A table with one place per hash holds
  * this history, so a new key usually replaces an older one:
  *

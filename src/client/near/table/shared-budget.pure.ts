@@ -6,7 +6,7 @@
  * therefore admits only some of the new values (Qureshi et al., "Adaptive Insertion Policies for High Performance Caching").
  */
 
-/** A loop that is a fifth too large then keeps 81 % of its hits, and a key that has become popular enters after a few reads. */
+/** A loop that is a fifth too large then keeps over 75 % of its hits, and a key that has become popular enters after a few reads. */
 const ONE_ADMITTED_IN = 8;
 
 export interface BudgetMember {

@@ -42,7 +42,7 @@ export const leaseHandlers = {
     else if (options.waitMs > 0 && !session.inExec) askAndWait(session, request, options.waitMs);
     else {
       const answer = ask(session, request, session.protocol === 3);
-      // Only a value is tracked. Otherwise, a fill would have to wait for everybody who is waiting for it.
+      // Only a hit is tracked. Otherwise, the fill would send an invalidation to every client that has missed the key.
       if (options.keeps && answer?.status === 'hit') session.node.tracking.keep(session);
       replyAnswer(session, answer, options);
       // A hit takes no memory.
