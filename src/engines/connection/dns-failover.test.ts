@@ -121,6 +121,23 @@ test('makes the other connections reconnect once, when one of them has found the
   });
 });
 
+test('makes the other connections follow one that has moved without a rejected write', async () => {
+  const endpoint = new PrimaryEndpoint(random);
+  await withConnection({ endpoint }, (reader) =>
+    withConnection({ endpoint }, (listener) =>
+      withConnection({}, async (sample) => {
+        const all = [reader, listener, sample];
+        for (const stage of all) stage.connection.connect();
+        await Promise.all(all.map((stage) => acceptHandshake(stage)));
+        await Promise.all(all.map(({ connection }) => connection.ready()));
+        reader.connection.replaceWith(sample.connection);
+        await waitForRetry(listener);
+        assert.equal(reader.connection.state, 'ready');
+      }),
+    ),
+  );
+});
+
 test('discards a connection that was opened before the new primary was found', async () => {
   const endpoint = new PrimaryEndpoint(random);
   await withConnection({ endpoint }, async (writer) => {

@@ -7,7 +7,7 @@
  *
  * 1. When a replica rejects a command, the connection reconnects and so repeats the DNS lookup.
  * 2. If the connection reaches a primary, all other connections reconnect too. Without this step, connections that send
- *    only reads would never notice the failover.
+ *    only reads would never notice the failover. They also follow a connection that a read has moved.
  * 3. If the connection reaches a replica again, it stays connected to that replica. Further
  *    rejections are ignored for a period that doubles each time.
  *
@@ -86,6 +86,10 @@ export class PrimaryEndpoint implements Endpoint {
     this.#leftMs = nowMs;
     this.#staysUntilMs = nowMs + this.#stay.nextMs();
     return true;
+  }
+
+  left(): void {
+    this.#isSeekingPrimary = true;
   }
 
   #newStay(maxMs: number): Backoff {

@@ -44,4 +44,6 @@ export interface Endpoint {
    * @param nowMs The current time of the monotonic clock, in milliseconds.
    */
   isMoved(replyCode: string, nowMs: number): boolean;
+  /** Called when a connection leaves its server because it has found a better one at the same address. */
+  left?(): void;
 }
