@@ -30,7 +30,7 @@ export { LinkedList, type ListEntry } from './linked-list.js';
 export { nearestName } from './nearest-name.js';
 export { ownText } from './own-text.js';
 export { Random, type RandomSource } from './random.js';
-export { READ_LEASE_MS, ReadLease } from './read-lease.js';
+export { DEFAULT_READ_LEASE_MS, READ_LEASE_MS, ReadLease } from './read-lease.js';
 export { readableBytes, readableCount, readableSeconds, readableShare } from './readable.js';
 export { ShortLivedMap } from './short-lived-map.js';
 export { SlotIndex } from './slot-index.js';

@@ -11,6 +11,8 @@
 
 /** The length of the longest read lease. */
 export const READ_LEASE_MS = 500;
+/** The length without the `near` option. A frozen process delays a delete by one read lease, and a shorter one has to be renewed more often. */
+export const DEFAULT_READ_LEASE_MS = 100;
 
 export class ReadLease {
   #pushes = 0;

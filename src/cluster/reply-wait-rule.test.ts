@@ -15,17 +15,17 @@ testRule('delete-of-one', 'an invalidation always waits for the replicas and for
 
 testRule(
   ['writes-before-confirmation', 'hot-keys-not-awaited'],
-  'a plain write waits for known near caches, and for the replicas only if a key is hot',
+  'a plain write waits for default near caches, and for the replicas only if a key is hot',
   () => {
     assert.deepEqual(replyWaitRule.waitsFor('plain', 'primary'), {
       replicas: 'for-hot-keys',
-      nearCaches: 'known',
+      nearCaches: 'default',
     });
   },
 );
 
-test("with ackWrites: 'replica', a plain write always waits for the replicas, but only for known near caches", () => {
-  assert.deepEqual(replyWaitRule.waitsFor('plain', 'replica'), { replicas: 'always', nearCaches: 'known' });
+test("with ackWrites: 'replica', a plain write always waits for the replicas, but only for default near caches", () => {
+  assert.deepEqual(replyWaitRule.waitsFor('plain', 'replica'), { replicas: 'always', nearCaches: 'default' });
 });
 
 test("a fill waits for nobody, even with ackWrites: 'replica'", () => {

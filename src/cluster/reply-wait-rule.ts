@@ -4,8 +4,8 @@
  *
  *   kind of write   waits for the in-sync replicas                   waits for near caches
  *   invalidation    always                                           all that may hold the key
- *   lock            always                                           those that have read the key from this node
- *   plain           with `ackWrites: 'replica'`, or for hot keys     those that have read the key from this node
+ *   lock            always                                           all with default options, and known ones
+ *   plain           with `ackWrites: 'replica'`, or for hot keys     all with default options, and known ones
  *   fill            never                                            none
  *
  * After an invalidation has been acknowledged, the old value must not be read anywhere, even after a failover. A plain
@@ -32,16 +32,17 @@ export interface ReplyWaits {
    */
   readonly replicas: 'always' | 'for-hot-keys' | 'never';
   /**
-   * Which near caches must have dropped the keys. `known` means those that have read them from this node. `all` also
-   * includes near caches that may hold a read lease from the previous primary or process. This node does not know what
-   * those hold, so the reply waits until their read leases have expired (see lease/near-cache-read-leases.ts).
+   * Which near caches must have dropped the keys, besides those that have read them from this node. Any near cache may hold a read
+   * lease from the previous primary or process. This node does not know what those hold, so the reply waits until their read leases
+   * have expired (see lease/near-cache-read-leases.ts). `default` waits only for those of the default length, because most plain
+   * writes come from programs without a near cache, which should not stall for half a second at each move of slots.
    */
-  readonly nearCaches: 'all' | 'known' | 'none';
+  readonly nearCaches: 'all' | 'default' | 'none';
 }
 
 const INVALIDATION: ReplyWaits = Object.freeze({ replicas: 'always', nearCaches: 'all' });
-const REPLICATED_WRITE: ReplyWaits = Object.freeze({ replicas: 'always', nearCaches: 'known' });
-const PLAIN_WRITE: ReplyWaits = Object.freeze({ replicas: 'for-hot-keys', nearCaches: 'known' });
+const REPLICATED_WRITE: ReplyWaits = Object.freeze({ replicas: 'always', nearCaches: 'default' });
+const PLAIN_WRITE: ReplyWaits = Object.freeze({ replicas: 'for-hot-keys', nearCaches: 'default' });
 const FILL: ReplyWaits = Object.freeze({ replicas: 'never', nearCaches: 'none' });
 
 /** This class has no state. The rule is a method so that the mutants in test/sim/mutants can override it. */

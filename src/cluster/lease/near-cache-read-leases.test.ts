@@ -183,6 +183,14 @@ testRule('no-silence-of-epoch', 'all replies wait after the start, and at the be
   assert.equal(started.isSettled(started.waitFor(undefined, 5000), 5000 + G - 1), false);
 });
 
+testRule('plain-writes-at-once', 'a brief wait at the beginning of an epoch lasts one default lease', () => {
+  const leases = new ReadLeases(1000);
+  const wait = leases.waitFor(['k'], 1000, true);
+  assert.equal(leases.isSettled(wait, 1000 + SHORT_GRACE_MS - 1), false);
+  assert.ok(leases.isSettled(wait, 1000 + SHORT_GRACE_MS));
+  assert.equal(leases.waitFor(['k'], 1000 + SHORT_GRACE_MS, true), 0);
+});
+
 test('a client without a lease is not waited for', () => {
   const bench = new Bench();
   bench.push(OLD, 'k');

@@ -12,11 +12,12 @@
  * `visitAwaited` one per client and push. At most MAX_PUSHES pushes are remembered. Beyond that, all replies wait until the
  * read leases of the affected clients have ended.
  */
-import { READ_LEASE_MS } from '../../base/index.js';
+import { DEFAULT_READ_LEASE_MS, READ_LEASE_MS } from '../../base/index.js';
 import { graceMs } from '../../topology/index.js';
 
 /** This long after the node has granted a read lease, even the longest one has certainly ended on the client's clock too. */
 export const READ_LEASE_GRACE_MS = graceOf(READ_LEASE_MS);
+const DEFAULT_GRACE_MS = graceOf(DEFAULT_READ_LEASE_MS);
 
 /** This many remembered pushes take about 15 MB. */
 export const MAX_PUSHES = 100_000;
@@ -90,8 +91,8 @@ export class ReadLeases {
   readonly #waits = new Map<number, PushGroup>();
   #lastWait = 0;
   #pushes = 0;
-  /** The time until which clients may hold read leases from the previous primary or process. */
-  #formerLeasesUntilMs = NEVER;
+  /** Until this time, the previous primary or process may have granted read leases. */
+  #begunMs = NEVER;
   /** The time until which every reply has to wait. */
   #allWaitUntilMs = NEVER;
   /** The time until which clients whose connections are closed may still hold a read lease. */
@@ -111,7 +112,7 @@ export class ReadLeases {
    * leases from the previous primary.
    */
   begin(nowMs: number): void {
-    this.#formerLeasesUntilMs = Math.max(this.#formerLeasesUntilMs, nowMs + READ_LEASE_GRACE_MS);
+    this.#begunMs = Math.max(this.#begunMs, nowMs);
   }
 
   /**
@@ -181,17 +182,19 @@ export class ReadLeases {
 
   /** Returns false if no reply currently has to wait. */
   mustWait(nowMs: number): boolean {
-    return this.#groups.size > 0 || nowMs < this.#allWaitUntilMs || nowMs < this.#formerLeasesUntilMs;
+    return (
+      this.#groups.size > 0 || nowMs < this.#allWaitUntilMs || nowMs < this.#begunMs + READ_LEASE_GRACE_MS
+    );
   }
 
   /**
    * Starts the wait for the reply to a write. Must be called after the pushes for that write have been written.
    *
    * @param keys The keys of the write. If undefined, the reply waits for all pushes so far.
-   * @param knownOnly If true, the reply does not wait for read leases from before `begin`.
+   * @param isBrief If true, the reply waits for read leases from before `begin` only as long as those of the default length last.
    * @returns A number to pass to `isSettled`, or 0 if the reply need not wait.
    */
-  waitFor(keys: Iterable<string> | undefined, nowMs: number, knownOnly = false): number {
+  waitFor(keys: Iterable<string> | undefined, nowMs: number, isBrief = false): number {
     if (!this.mustWait(nowMs)) return 0;
     const wait = new PushGroup(ALL, true);
     if (keys === undefined) for (const group of this.#groups.values()) wait.waitFor(group);
@@ -200,9 +203,8 @@ export class ReadLeases {
       for (const key of keys) wait.waitFor(this.#groups.get(key));
     }
     // No client confirms these read leases, so the wait ends only when they have expired.
-    const untilMs = knownOnly
-      ? this.#allWaitUntilMs
-      : Math.max(this.#allWaitUntilMs, this.#formerLeasesUntilMs);
+    const formerUntilMs = this.#begunMs + (isBrief ? DEFAULT_GRACE_MS : READ_LEASE_GRACE_MS);
+    const untilMs = Math.max(this.#allWaitUntilMs, formerUntilMs);
     if (nowMs < untilMs) wait.add(untilMs);
     if (wait.left === 0) return 0;
     this.#waits.set(++this.#lastWait, wait);

@@ -45,7 +45,7 @@ export interface AcknowledgementsNode extends HeldRepliesNode {
   endEvent(): void;
 }
 
-/** The bits that say what a reply waits for, besides the near caches that have read its keys from this node. */
+/** The bits that say what a reply waits for, besides the near caches that every write waits for. */
 const Wait = { REPLICAS: 1, ALL_NEAR_CACHES: 2 } as const;
 const INVALIDATION = Wait.REPLICAS | Wait.ALL_NEAR_CACHES;
 
@@ -170,9 +170,9 @@ export class Acknowledgements {
 
   #mark(session: Session, from: number, waits: number, keys: readonly string[] | undefined): void {
     const { readLeases, clock } = this.#node;
-    const knownOnly = (waits & Wait.ALL_NEAR_CACHES) === 0;
+    const isBrief = (waits & Wait.ALL_NEAR_CACHES) === 0;
     const waitsForReplicas = (waits & Wait.REPLICAS) !== 0;
-    const holders = keys?.length === 0 ? NO_HOLDER : readLeases.waitFor(keys, clock.monotonicMs(), knownOnly);
+    const holders = keys?.length === 0 ? NO_HOLDER : readLeases.waitFor(keys, clock.monotonicMs(), isBrief);
     if (holders !== NO_HOLDER) this.#timer ??= setInterval(this.#look, LOOK_MS).unref();
     const member = this.#member;
     if (member === undefined && holders === NO_HOLDER) return;

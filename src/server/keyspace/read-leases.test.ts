@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict';
 import { type AddressInfo, createServer } from 'node:net';
 import { test } from 'vitest';
+import { DEFAULT_READ_LEASE_MS } from '../../base/index.js';
 import { fixSeeds } from '../fixed-seeds.testkit.js';
 import { eventually, resp3, type TestClient } from '../test-client.testkit.js';
 import {
@@ -249,7 +250,7 @@ test("a client with NOLOOP is told of its own deletes, so that others' deletes w
   });
 });
 
-test('a node that had its port before may have granted leases, so at first all deletes wait', async () => {
+test('a node that had its port before may have granted leases, so at first all writes wait, and deletes for longer', async () => {
   const { port } = await new Promise<AddressInfo>((resolve) => {
     const server = createServer().listen(0, '127.0.0.1', () => {
       const address = server.address() as AddressInfo;
@@ -259,7 +260,9 @@ test('a node that had its port before may have granted leases, so at first all d
   const atPort = async (world: World): Promise<void> => {
     const writer = await world.connect();
     const a = await world.holder();
-    // Writes wait only for what was read from this node.
+    await waits(world, writer, 'SET other 1');
+    world.pass(2 * DEFAULT_READ_LEASE_MS);
+    await writer.expect(OK);
     await reads(world, a, 'k');
     await waits(world, writer, 'SET k 2');
     await a.expect(invalid('k'));

@@ -153,6 +153,8 @@ export type ClusterFact =
       readonly isUnderLease: boolean;
       /** If a near cache answered, or a replica for a hot key: the epoch of the primary that gave it the value. */
       readonly copyOf?: ShardEpoch;
+      /** True if the reader asks only for read leases of the default length. */
+      readonly hasDefaultLease?: boolean;
       /** The members of a collection. Only a read that ends at once reports them. */
       readonly members?: readonly string[];
     }

@@ -426,7 +426,7 @@ export class NodeService {
     const { replicas, nearCaches } = replyWaitRule.waitsFor(kind, 'primary');
     const waitsForReplicas = this.waitsForReplicas(replicas, write.key, findsNothing);
     const wait =
-      nearCaches === 'none' ? undefined : this.#tracking.waitFor(write.key, nearCaches === 'known', step);
+      nearCaches === 'none' ? undefined : this.#tracking.waitFor(write.key, nearCaches === 'default', step);
     // This is what the client was promised, so it must not be derived from the rule that is being checked.
     const byAll = kind === 'invalidation';
     if (waitsForReplicas || wait !== undefined) {

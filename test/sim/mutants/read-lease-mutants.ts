@@ -93,6 +93,15 @@ export const shortLeaseMutants: Mutants = {
     'a short read lease does not end an earlier, longer one',
     always(ReadLeases, 'replaces', true),
   ),
+  'plain-writes-at-once': mutant(
+    'a new primary acknowledges no write at all until default leases from the last one are over',
+    class extends ReadLeases {
+      override waitFor(keys: Iterable<string> | undefined, nowMs: number, isBrief?: boolean) {
+        // A write without keys has to wait only for the leases of the former primary.
+        return isBrief && super.waitFor([], nowMs, true) !== 0 ? 0 : super.waitFor(keys, nowMs, isBrief);
+      }
+    },
+  ),
   'confirmation-ends-lease': mutant(
     'a read lease runs on if a later request is granted none',
     class extends ReadLeases {

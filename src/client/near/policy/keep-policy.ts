@@ -10,7 +10,7 @@
  *
  * The working set is dropped when it rests, or is no longer read.
  */
-import { READ_LEASE_MS } from '../../../base/index.js';
+import { DEFAULT_READ_LEASE_MS, READ_LEASE_MS } from '../../../base/index.js';
 import type { Interest, Timer, TimeSource } from '../../../engines/index.js';
 import type { NearCache } from '../table/near-cache.pure.js';
 import { processBudget } from '../table/process-budget.js';
@@ -20,8 +20,6 @@ import type { HotKeyTracker } from './hot-key-events.js';
 
 export type NearKind = 'all' | 'hot' | 'working set';
 
-/** A frozen process delays a delete by one read lease, and a shorter one has to be renewed more often. */
-const SHORT_LEASE_MS = 100;
 /**
  * The server sees almost no reads, so it would evict a key that is reported too rarely. Each key in use is reported once a
  * second, or less often if there are more keys than this.
@@ -67,7 +65,7 @@ export class KeepPolicy {
     const isDefault = kind === 'working set';
     this.interest = {
       trustsPushes: !isDefault,
-      leaseMs: isDefault ? SHORT_LEASE_MS : READ_LEASE_MS,
+      leaseMs: isDefault ? DEFAULT_READ_LEASE_MS : READ_LEASE_MS,
       deadlineMs,
       wants: (key, offersLeases) => this.#wants(key, offersLeases),
       insistsOn: (key) => this.#insistsOn(key),

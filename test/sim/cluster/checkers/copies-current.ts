@@ -1,7 +1,7 @@
 /**
  * Near caches, and replicas that are asked for a hot key, show every write that was acknowledged before the read began,
  * also if only its primary had it then. They may lack a write that a failover has lost. In the first moments of an epoch
- * they may lack its writes, since read leases from the former one still last. The same holds after slots have moved.
+ * they may lack its writes if they hold a long read lease from the former one. The same holds after slots have moved.
  */
 import { READ_LEASE_GRACE_MS } from '#layers/cluster';
 import type { Topology } from '#layers/topology';
@@ -67,30 +67,31 @@ export class CopiesCurrent implements Checker<ClusterFact> {
     this.#newest = topology;
   }
 
-  #check({ id, key, value, copyOf }: Extract<ClusterFact, { kind: 'read' }>): void {
+  #check({ id, key, value, copyOf, hasDefaultLease }: Extract<ClusterFact, { kind: 'read' }>): void {
     const read = this.#reads.get(id);
     this.#reads.delete(id);
     if (read === undefined || copyOf === undefined || value === undefined) return;
     const offset = this.#offsets.get(`${copyOf.shard} ${value}`) ?? 0;
     // A write that was acknowledged before the value was written is older than the value.
     const writtenMs = this.#writtenMs.get(value) ?? 0;
+    const excusedMs = hasDefaultLease ? 0 : FORMER_LEASES_MS;
     for (let write = read.last; write !== undefined && write.atMs >= writtenMs; write = write.before) {
-      if (!this.#isMissed(write, copyOf, offset, read)) continue;
+      if (!this.#isMissed(write, copyOf, offset, read.beganMs - excusedMs)) continue;
       throw new Violation(
         `a copy of ${key} from epoch ${copyOf.epoch} of shard ${copyOf.shard} gave ${value}, after the write at offset ${write.offset} of epoch ${write.epoch} of shard ${write.shard} was acknowledged`,
       );
     }
   }
 
-  /** `offset` is where the copy's shard has written the value that was read. */
-  #isMissed(write: Acknowledged, { shard, epoch }: ShardEpoch, offset: number, { beganMs }: Read): boolean {
+  /** `offset` is where the copy's shard has written the value that was read. It must know the epochs before `knownMs`. */
+  #isMissed(write: Acknowledged, { shard, epoch }: ShardEpoch, offset: number, knownMs: number): boolean {
     if (write.shard !== shard) {
       // The writes of earlier owners of the key are checked by moves-keep-values.
       const endedMs = this.#endedMs.get(`${shard} ${epoch}`) ?? Number.POSITIVE_INFINITY;
-      return write.atMs >= endedMs && beganMs > endedMs + FORMER_LEASES_MS;
+      return write.atMs >= endedMs && knownMs > endedMs;
     }
     if (write.epoch <= epoch) return write.offset > offset && this.#survives(write, epoch);
-    return beganMs > (this.#beganMs.get(`${shard} ${write.epoch}`) ?? 0) + FORMER_LEASES_MS;
+    return knownMs > (this.#beganMs.get(`${shard} ${write.epoch}`) ?? 0);
   }
 
   #survives(write: Acknowledged, epoch: number): boolean {

@@ -158,10 +158,10 @@ export class NodeTracking {
     }
   }
 
-  /** For `isSettled`: what the reply to a change of the key waits for. `knownOnly`: not for leases of former epochs. */
-  waitFor(key: string, knownOnly: boolean, { clocks }: TrackingStep): NearWait | undefined {
+  /** For `isSettled`: what the reply to a change of the key waits for. See `ReadLeases.waitFor`. */
+  waitFor(key: string, isBrief: boolean, { clocks }: TrackingStep): NearWait | undefined {
     const keys = hasSlot(key) ? [key] : undefined;
-    const number = this.#leases.waitFor(keys, this.now(clocks), knownOnly);
+    const number = this.#leases.waitFor(keys, this.now(clocks), isBrief);
     return number === 0 ? undefined : { number, key: keys?.[0], sinceMs: clocks.monotonicMs };
   }
 

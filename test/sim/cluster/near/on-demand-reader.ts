@@ -7,7 +7,9 @@
  * It also fills the keys that it finds missing, and keeps those values. The protected methods are its rules, which the
  * mutants in on-demand-mutants.ts override.
  */
+
 import type { RandomSource } from '#layers/base';
+import { DEFAULT_READ_LEASE_MS } from '#layers/base';
 import type { NodeId } from '#layers/topology';
 import type { HostClocks } from '../../program.js';
 import { pick } from '../../random-streams.js';
@@ -179,7 +181,8 @@ export class OnDemandReader extends NearReader {
 
   #serve({ id, key, entry: { value, copyOf } }: WaitingHit, mark: string, effects: ReaderEffects): void {
     effects.mark(mark);
-    effects.report({ kind: 'read', id, key, value, isUnderLease: true, copyOf });
+    const hasDefaultLease = Math.max(...this.lengthsMs) === DEFAULT_READ_LEASE_MS;
+    effects.report({ kind: 'read', id, key, value, isUnderLease: true, copyOf, hasDefaultLease });
   }
 
   #request(connection: NearConnection, wantedMs: number, nowMs: number, effects: ReaderEffects): void {
