@@ -17,6 +17,7 @@ const benches: Record<string, string> = {
   scale: 'how traffic, topology size and planning time grow from 3 to 1,000 simulated nodes',
   tags: 'what tags cost, on a Nuthatch node and on Redis',
   client: 'the client library, compared with ioredis, node-redis, bentocache and cacheable',
+  calls: 'batches, tags, large values and the adapters, compared with the same job done with node-redis',
   values: 'what dates and classes add to the CPU time of a read',
   hotkey: 'the traffic on each node when a key becomes hot, compared with ioredis on a Redis Cluster',
   next: 'the Next.js handlers, compared with @trieb.work/nextjs-turbo-redis-cache',

@@ -39,6 +39,7 @@ export const tablePages = {
   'client:near': 'docs/benchmarks/client.md',
   'client:hot': 'docs/benchmarks/client.md',
   'client:valkey': 'docs/benchmarks/client.md',
+  calls: 'docs/benchmarks/client.md',
   values: 'docs/benchmarks/client.md',
   hotkey: 'docs/benchmarks/client.md',
   deletes: 'docs/benchmarks/client.md',

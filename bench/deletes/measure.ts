@@ -2,6 +2,7 @@
 import { join } from 'node:path';
 import { type Cache, createCache } from 'nuthatch';
 import { startNuthatch } from '../hotkey/clusters.js';
+import { startNuthatch as startGrowing } from '../move/clusters.js';
 import { startServer, thisBuild } from '../node/servers.js';
 import { type RunningScript, sleep, startScript, stopChild, temporaryDirectory } from '../processes.js';
 import { median, percentile, sum } from '../statistics.js';
@@ -31,9 +32,12 @@ const MAX_MEMORY_BYTES = 64 * 1024 ** 2;
 const SCRIPT = new URL('reader-process.js', import.meta.url);
 
 export async function measure(scenario: Scenario, deletes: number): Promise<Result> {
-  const server = scenario.isCluster
-    ? await startNuthatch()
-    : await startServer(thisBuild(), { core: undefined, maxMemoryBytes: MAX_MEMORY_BYTES });
+  const changing = scenario.change && (await startGrowing({ replicas: 1, maxMemoryBytes: MAX_MEMORY_BYTES }));
+  const server =
+    changing ??
+    (scenario.isCluster
+      ? await startNuthatch()
+      : await startServer(thisBuild(), { core: undefined, maxMemoryBytes: MAX_MEMORY_BYTES }));
   const directory = temporaryDirectory();
   const setup = {
     url: `redis://127.0.0.1:${'ports' in server ? server.ports[0] : server.port}`,
@@ -50,7 +54,7 @@ export async function measure(scenario: Scenario, deletes: number): Promise<Resu
       readers.push(await startScript(SCRIPT, { ...setup, seed } satisfies ReaderSetup));
     await writer.run(WARM_UP_DELETES);
     await takeCounts(readers);
-    const deleting = writer.run(deletes);
+    const deleting = writer.run(deletes, changing && scenario.change?.(changing));
     const [{ durationsMs, failedDeletes }] = await Promise.all([
       deleting,
       scenario.disturb?.(readers[0].child, deleting),
@@ -95,10 +99,17 @@ class Writer {
     this.#acknowledged = Database.create(acknowledgedPath, KEYS);
   }
 
-  /** A delete does not wait for earlier ones, so a stall counts for every delete that it delays. */
-  async run(count: number): Promise<{ durationsMs: number[]; failedDeletes: number }> {
+  /** A delete does not wait for earlier ones, so a stall counts for every delete that it delays. The deletes outlast `change`. */
+  async run(
+    count: number,
+    change?: Promise<unknown>,
+  ): Promise<{ durationsMs: number[]; failedDeletes: number }> {
     const deletes: Promise<{ ms: number; hasFailed: boolean }>[] = [];
-    while (deletes.length < count) {
+    let isChanging = change !== undefined;
+    void change?.finally(() => {
+      isChanging = false;
+    });
+    while (deletes.length < count || isChanging) {
       await sleep(this.#intervalMs);
       deletes.push(this.#change());
     }

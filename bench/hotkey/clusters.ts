@@ -27,7 +27,7 @@ export interface Shard {
 const program = fileURLToPath(new URL('../../../bin/nuthatch.mjs', import.meta.url));
 
 /** As a user starts it. */
-export async function startNuthatch(): Promise<BenchCluster> {
+export async function startNuthatch(): Promise<BenchCluster & { readonly pid: number }> {
   const size = ['--shards', String(SHAPE.shards), '--replicas', String(SHAPE.replicas)];
   const memory = ['--max-memory', `${MAX_MEMORY_BYTES / 1024 ** 2}mb`];
   const child = spawnPinned(
@@ -42,6 +42,7 @@ export async function startNuthatch(): Promise<BenchCluster> {
   return {
     server: `nuthatch ${typeof found === 'string' ? '' : found.version}`.trim(),
     ports,
+    pid: child.pid as number,
     stop: () => stopChild(child),
   };
 }

@@ -30,7 +30,10 @@ const START_MS = 60_000;
 const POLL = { timeoutMs: START_MS, intervalMs: 50 } as const;
 const program = fileURLToPath(new URL('../../../bin/nuthatch.mjs', import.meta.url));
 
-export async function startNuthatch({ replicas, maxMemoryBytes }: ClusterShape): Promise<GrowingCluster> {
+export async function startNuthatch({
+  replicas,
+  maxMemoryBytes,
+}: ClusterShape): Promise<GrowingCluster & { killSource(): void }> {
   const directory = temporaryDirectory();
   const nodes: { port: number; busPort: number }[] = [];
   while (nodes.length < 2 * (1 + replicas)) nodes.push({ port: await freePort(), busPort: await freePort() });
@@ -57,6 +60,7 @@ export async function startNuthatch({ replicas, maxMemoryBytes }: ClusterShape):
       return findPrimary(ports.filter((port) => port !== sourcePort));
     },
     startMove: async () => {},
+    killSource: () => children[ports.indexOf(sourcePort)].kill('SIGKILL'),
     stop: async () => {
       await Promise.all(children.map((child) => stopChild(child, 0)));
       removeDirectory(directory);

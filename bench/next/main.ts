@@ -1,13 +1,13 @@
 /** `npm run bench -- next`: the Next.js handlers, compared with @trieb.work/nextjs-turbo-redis-cache on the same Redis. */
 import { parseArgs } from 'node:util';
-import { findContender, startServer } from '../node/servers.js';
+import { findContender, startServer, thisBuild } from '../node/servers.js';
 import { type Parsed, resolved } from '../options.js';
 import { askChild, preferChildren } from '../processes.js';
 import { describeMachine, markdownTable, writeResults, writeTable } from '../results.js';
 import { median, ratioSpread } from '../statistics.js';
 import type { Answer, Question } from './next-process.js';
 
-type NextBenchOptions = Omit<Question, 'port'> & { readonly save: string | undefined };
+type NextBenchOptions = Omit<Question, 'port' | 'nodePort'> & { readonly save: string | undefined };
 
 export const help = `npm run bench -- next: the Next.js handlers, compared with @trieb.work/nextjs-turbo-redis-cache
 
@@ -52,11 +52,14 @@ export async function run(options: NextBenchOptions): Promise<number> {
     console.error(redis);
     return 1;
   }
-  const { port } = await startServer(redis, { core: SERVER_CORE, maxMemoryBytes: 1024 ** 3 });
+  const settings = { core: SERVER_CORE, maxMemoryBytes: 1024 ** 3 };
+  const { port } = await startServer(redis, settings);
+  const node = await startServer(thisBuild(), settings);
   const script = new URL('./next-process.js', import.meta.url);
   const { names, hits, invalidations } = await askChild<Question, Answer>(CLIENT_CORE, script, {
     ...options,
     port,
+    nodePort: node.port,
   });
   const rows = hits.map(({ name, turns }) => [
     name,

@@ -12,6 +12,8 @@ import { answerAsChild, sleep } from '../processes.js';
 
 export interface Question {
   readonly port: number;
+  /** The port of a Nuthatch node. */
+  readonly nodePort: number;
   readonly rounds: number;
   /** The length of one turn. */
   readonly ms: number;
@@ -38,6 +40,7 @@ const PEER = '@trieb.work/nextjs-turbo-redis-cache';
 const PEER_EVENTS = 'Exe';
 const KEYS = 200;
 const INVALIDATIONS = 3;
+const WARM_UP_MS = 3_000;
 const WRITERS = 8;
 const cacheControl = { revalidate: 3_600, expire: 86_400 };
 const text = (bytes: number): string => randomBytes(bytes / 2).toString('hex');
@@ -141,14 +144,15 @@ async function timeInvalidation(contender: Contender, entries: number): Promise<
   return ms;
 }
 
-answerAsChild<Question, Answer>(import.meta.url, async ({ port, rounds, ms, entries }) => {
+answerAsChild<Question, Answer>(import.meta.url, async ({ port, nodePort, rounds, ms, entries }) => {
   // The peer has no way to close its connections.
   process.once('disconnect', () => process.exit());
   const redisUrl = `redis://127.0.0.1:${port}`;
   execFileSync('redis-cli', ['-u', redisUrl, 'CONFIG', 'SET', 'notify-keyspace-events', PEER_EVENTS]);
   const contenders: Record<string, Contender> = {
-    'Nuthatch with default options': await nuthatch({ url: redisUrl }),
+    Nuthatch: await nuthatch({ url: redisUrl }),
     peer: peer({ redisUrl, database: 1, keyPrefix: 'default:' }),
+    'Nuthatch on its own server': await nuthatch({ url: `redis://127.0.0.1:${nodePort}` }),
     'Nuthatch with near': await nuthatch({ url: `${redisUrl}/2`, near: { maxBytes: '64mb', ttl: '10s' } }),
     'peer without memory': peer({ redisUrl, database: 3, keyPrefix: 'off:', inMemoryCachingTime: 0 }),
   };
@@ -158,6 +162,8 @@ answerAsChild<Question, Answer>(import.meta.url, async ({ port, rounds, ms, entr
   const hits = [];
   for (const [kind, { store, read }] of Object.entries(kinds)) {
     for (const contender of all) for (let i = 0; i < KEYS; i++) await store(contender, i);
+    // The default near cache adapts to the traffic after about two seconds.
+    for (const contender of all) await cpuPerHit((i) => read(contender, i), 16, WARM_UP_MS);
     for (const atOnce of [1, 16]) {
       const turns: number[][] = all.map(() => []);
       // The first rounds warm up the code.
