@@ -19,7 +19,6 @@ const NEVER = Number.NEGATIVE_INFINITY;
 const FOREVER = Number.POSITIVE_INFINITY;
 
 export class Source {
-  readonly node: number;
   confirmer: HitConfirmer | undefined = undefined;
   /** Before this time on the lease clock, a hit has nothing else to check. */
   renewAtMs = NEVER;
@@ -30,10 +29,6 @@ export class Source {
   sinceMs = NEVER;
   /** The number of all hits of the near cache when `sinceMs` was set. */
   hitsBefore = 0;
-
-  constructor(node: number) {
-    this.node = node;
-  }
 
   get isTrustedOnPushes(): boolean {
     return this.untilMs === FOREVER;
@@ -60,7 +55,7 @@ export class Sources {
   }
 
   of(node: number): Source {
-    while (this.#all.length <= node) this.#all.push(new Source(this.#all.length));
+    while (this.#all.length <= node) this.#all.push(new Source());
     return this.#all[node];
   }
 

@@ -1,6 +1,6 @@
 /**
  * Encodes values for the server, and decodes the values that the server returns. A freshly loaded value goes through
- * both steps, so that a miss returns the same result as a hit.
+ * both steps, so that a miss returns the same result as a hit. For plain data, the default serializer does both in one pass.
  *
  * If the serializer cannot decode some data, the outcome depends on who stored that data. The load time (`loadMs`)
  * tells the cases apart. A cache always stores a load time of at least 1 ms with a value, while a plain SET leaves it
@@ -48,6 +48,7 @@ import {
 import type { ReadValue } from './read-value.pure.js';
 import { fits, mismatchOf, type Schema } from './schema.js';
 import { structuredSerializer } from './structured-serializer.js';
+import { writeStructured } from './structured-writer.js';
 import type { TagRoom } from './tag-room.js';
 import type { ValueLosses } from './value-losses.js';
 
@@ -166,31 +167,44 @@ function clonesOfJson(value: object): Clones {
  * A value together with its encoded data. The first reader gets the value, and each later one a clone from the data.
  */
 class Decoded implements Stored {
-  readonly value: unknown;
   readonly data: string | Uint8Array;
   readonly version: string | undefined;
   isFrozen = false;
   readonly #serializer: Serializer;
+  #value: unknown;
+  #isDecoded: boolean;
   #isTaken = false;
   #clones: Clones | undefined;
 
-  /** Throws if the serializer cannot decode the data. */
-  constructor(data: string | Uint8Array, serializer: Serializer) {
+  /**
+   * Throws if the serializer cannot decode the data.
+   *
+   * @param clone See `Written`. It spares the first reader the decoding.
+   */
+  constructor(data: string | Uint8Array, serializer: Serializer, clone?: unknown) {
     this.version = versionIn(data);
     this.data = withoutVersion(data, this.version);
-    this.value = serializer.decode(ownData(this.data));
     this.#serializer = serializer;
+    this.#isDecoded = clone === undefined;
+    this.#value = this.#isDecoded ? serializer.decode(ownData(this.data)) : clone;
+  }
+
+  /** The near cache must not keep the strings of a loader, because a slice of a string keeps the whole string in memory. */
+  get value(): unknown {
+    if (!this.#isDecoded) this.#value = this.#serializer.decode(this.data);
+    this.#isDecoded = true;
+    return this.#value;
   }
 
   forReader(): unknown {
     if (this.#isTaken && !this.isFrozen) return this.#clone();
     this.#isTaken = true;
-    return this.value;
+    return this.#value;
   }
 
   #clone(): unknown {
     const serializer = this.#serializer;
-    if (!isBuiltIn(serializer) || typeof this.value !== 'object' || this.value === null)
+    if (!isBuiltIn(serializer) || typeof this.#value !== 'object' || this.#value === null)
       return serializer.decode(ownData(this.data));
     const text = this.data as string;
     this.#clones ??= new Clones(
@@ -378,14 +392,18 @@ function roundTrip(
   try {
     if (isThenable(value)) throw new TypeError('The value is a promise. Is an await missing?');
     // "Not found" is stored as null, which is what other programs see when they read the key.
-    let data = serializer.encode(isAbsent ? null : value);
+    const given = isAbsent ? null : value;
+    const written = serializer === structuredSerializer ? writeStructured(given) : undefined;
+    let data = written?.text ?? serializer.encode(given);
     if (typeof data !== 'string' && !isUint8Array(data))
       throw new TypeError('Its encode method must return a string or a Uint8Array.');
     // Clone the bytes, because the serializer or the application may reuse them before they have been sent.
     data = withVersion(ownData(data), isAbsent ? undefined : version);
     return {
       data,
-      stored: isAbsent ? new Parsed(undefined) : new Decoded(asRead(serializer, data), serializer),
+      stored: isAbsent
+        ? new Parsed(undefined)
+        : new Decoded(asRead(serializer, data), serializer, written?.clone),
     };
   } catch (cause) {
     const why = sentenceOf(cause);

@@ -4,6 +4,7 @@ import fc from 'fast-check';
 import { test, vi } from 'vitest';
 import { jsonSerializer } from '../../engines/values/serializer.js';
 import { structuredSerializer } from './structured-serializer.js';
+import { writeStructured } from './structured-writer.js';
 
 function roundTrip(value: unknown): unknown {
   return structuredSerializer.decode(structuredSerializer.encode(value));
@@ -80,6 +81,28 @@ test('restores arbitrary values, and stays compatible with plain JSON', () => {
       assert.deepEqual(structuredSerializer.decode(text), jsonSerializer.decode(text));
     }),
   );
+});
+
+test('clones plain data while it writes, with the same result as parsing the text', () => {
+  const objectsIn = (value: unknown): object[] =>
+    typeof value === 'object' && value !== null ? [value, ...Object.values(value).flatMap(objectsIn)] : [];
+  const check = (given: unknown) => {
+    const { text, clone } = writeStructured(given);
+    if (text.startsWith('~')) return assert.equal(clone, undefined);
+    assert.deepEqual(clone, JSON.parse(text));
+    const originals = new Set(objectsIn(given));
+    assert.ok(!objectsIn(clone).some((object) => originals.has(object)));
+    assert.equal(new Set(objectsIn(clone)).size, objectsIn(clone).length);
+  };
+  fc.assert(fc.property(fc.anything({ withDate: true, withSparseArray: true }), check));
+  const row = { id: 1, [Symbol('helper')]: () => {} };
+  check([
+    row,
+    row,
+    ['~Date', 1],
+    { toJSON: () => row },
+    JSON.parse('{"a":1,"__proto__":{"b":2},"toString":3}'),
+  ]);
 });
 
 test('preserves the built-in type, the cause and the extra properties of an error', () => {

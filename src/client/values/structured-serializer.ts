@@ -32,7 +32,7 @@ import { writeStructured } from './structured-writer.js';
 export const structuredSerializer: Serializer = Object.freeze({
   name: 'structured',
   reads: 'text',
-  encode: writeStructured,
+  encode: (value: unknown): string => writeStructured(value).text,
   decode(data: string | Uint8Array): unknown {
     const text = data as string;
     return hasMark(text) ? readMarked(text) : jsonSerializer.decode(text);

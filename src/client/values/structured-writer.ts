@@ -11,15 +11,21 @@ type Members = Record<string, unknown>;
 const REMOVE = 'Remove it, or store only the data that you need.';
 const VIEW_NAMES: ReadonlySet<string> = new Set(['Buffer', ...VIEW_TYPES.map(({ name }) => name)]);
 
+export interface Written {
+  readonly text: string;
+  /** If the text is plain JSON, this is equal to the result of parsing it, and shares no object with the original. */
+  readonly clone: unknown;
+}
+
 /** @throws {TypeError} If a part of the value cannot be stored. The message gives its path and the remedy. */
-export function writeStructured(value: unknown): string {
+export function writeStructured(value: unknown): Written {
   const writer = new Writer();
   try {
     const form = writer.part(value);
-    if (writer.isJson) return JSON.stringify(form);
+    if (writer.isJson) return { text: JSON.stringify(form), clone: form };
     // Only now is it known that ordinary arrays which look marked have to be escaped.
     for (const list of writer.lookalikes ?? []) list.unshift(MARK);
-    return MARK + JSON.stringify(form);
+    return { text: MARK + JSON.stringify(form), clone: undefined };
   } catch (error) {
     if (error instanceof RangeError && error.message.includes('call stack'))
       throw new TypeError(
@@ -29,10 +35,10 @@ export function writeStructured(value: unknown): string {
   }
 }
 
-/** Converts a value to a form that JSON preserves. The parts that need no conversion are not copied. */
+/** Copies a value into a form that JSON preserves. */
 class Writer {
   isJson = true;
-  /** Copies of the ordinary arrays that look marked. */
+  /** The copies of the ordinary arrays that look marked. */
   lookalikes: unknown[][] | undefined;
   /** The number of each instance that has been written. Entities refer to each other, so an instance is written only once. */
   #numbers: Map<object, number> | undefined;
@@ -83,13 +89,13 @@ class Writer {
   }
 
   #plain(object: object): object {
-    // Counting allocates much less than `Reflect.ownKeys` beside `Object.keys`.
-    const names = Object.getOwnPropertyNames(object);
-    let shown = 0;
-    for (const name in object) if (Object.hasOwn(object, name)) shown++;
-    if (shown === names.length && Object.getOwnPropertySymbols(object).length === 0)
-      return this.#members(object, names);
-    return this.#withHidden(object, this.#members(object));
+    // These three calls together are faster than `Reflect.ownKeys`.
+    const names = Object.keys(object);
+    const members = this.#members(object, names);
+    const hasOthers =
+      Object.getOwnPropertyNames(object).length > names.length ||
+      Object.getOwnPropertySymbols(object).length > 0;
+    return hasOthers ? this.#withHidden(object, members) : members;
   }
 
   /** Libraries attach helper functions under symbols or as hidden properties, for example to print an object. Only data counts. */
@@ -121,11 +127,8 @@ class Writer {
 
   #list(list: unknown[]): unknown[] {
     const items = this.#items(list);
-    if (!isMarked(items)) return items;
-    const copy = [...items];
-    this.lookalikes ??= [];
-    this.lookalikes.push(copy);
-    return copy;
+    if (isMarked(items)) (this.lookalikes ??= []).push(items);
+    return items;
   }
 
   #instance(value: object, prototype: object): unknown {
@@ -238,38 +241,29 @@ class Writer {
   }
 
   #items(list: unknown[]): unknown[] {
-    let written: unknown[] | undefined;
-    let i = 0;
+    const written: unknown[] = [];
     try {
-      for (; i < list.length; i++) {
-        const item = list[i];
-        const part = this.part(item);
-        if (part === item) continue;
-        written ??= [...list];
-        written[i] = part;
-      }
+      while (written.length < list.length) written.push(this.part(list[written.length]));
     } catch (error) {
-      throw within(error, i);
+      throw within(error, written.length);
     }
-    return written ?? list;
+    return written;
   }
 
   #members(object: object, names = Object.keys(object)): object {
-    let written: Members | undefined;
+    let written: Members = {};
     let name = '';
     try {
       for (name of names) {
-        const member = propertyOf(object, name);
-        if (typeof member === 'string') continue;
-        const part = this.part(member);
-        if (part === member) continue;
-        written ??= { ...object } as Members;
-        written[name] = part;
+        const part = this.part(propertyOf(object, name));
+        // An assignment to `__proto__` would replace the prototype, and one to `toString` fails if the prototype is frozen.
+        if (name in written) written = { ...written, [name]: part };
+        else written[name] = part;
       }
     } catch (error) {
       throw within(error, name);
     }
-    return written ?? object;
+    return written;
   }
 
   #marked(name: string, parts: readonly unknown[]): unknown[] {
