@@ -2,8 +2,8 @@
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { type Cache, createCache } from 'nuthatch';
-import { createKeyvStore } from 'nuthatch/keyv';
-import { CACHE_MANAGER, Cached, type CacheManager, NuthatchModule } from 'nuthatch/nestjs';
+import type * as keyvAdapter from '#src/adapters/keyv/index.js';
+import type * as nestAdapter from '#src/adapters/nestjs/index.js';
 import { frameworks } from '#test/harness/framework-project.js';
 
 export interface Calls {
@@ -38,6 +38,9 @@ const TTL = { ttl: '1h' } as const;
 const TTL_SECONDS = 3_600;
 const BATCH_KEYS = 20;
 const BYTES_PER_ROW = 100;
+const requireOwn = createRequire(import.meta.url);
+const { createKeyvStore } = requireOwn('nuthatch/keyv') as typeof keyvAdapter;
+const { CACHE_MANAGER, Cached, NuthatchModule } = requireOwn('nuthatch/nestjs') as typeof nestAdapter;
 const requireFramework = createRequire(join(frameworks, 'package.json'));
 
 const keyOf = (id: number): string => `rows:${id}`;
@@ -115,7 +118,7 @@ class Products {
   }
 }
 
-async function startNest(url: string): Promise<{ products: Products; manager: CacheManager }> {
+async function startNest(url: string): Promise<{ products: Products; manager: nestAdapter.CacheManager }> {
   const { NestFactory } = requireFramework('@nestjs/core');
   const find = Object.getOwnPropertyDescriptor(Products.prototype, 'find') as PropertyDescriptor;
   Cached({ key: keyOf })(Products.prototype, 'find', find);
@@ -193,8 +196,7 @@ const table = {
     framework: 'keyv',
     nuthatch: async (url) =>
       throughKeyv({
-        // The compiler takes the type of the cache from the source, and that of the adapter from the package.
-        store: createKeyvStore((await connected(url)) as never),
+        store: createKeyvStore(await connected(url)),
         serialize: undefined,
         deserialize: undefined,
       }),

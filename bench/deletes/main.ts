@@ -23,7 +23,7 @@ export const help = `npm run bench -- deletes: measures how long a delete takes 
 
 The readers have default options, and each reads ${whole(KEYS)} keys with a Zipf distribution until its near cache has them.
 They keep reading, while another process changes and deletes a key of the same distribution for every ${READS_PER_DELETE} reads of a
-reader, without waiting for earlier deletes. The benchmark takes about 5 minutes, half of which the 30 readers need.
+reader, without waiting for earlier deletes. The benchmark takes about 9 minutes.
 
 Scenarios
 ${scenarioNames.map((name) => `  ${name.padEnd(17)} ${scenarios[name].label}`).join('\n')}

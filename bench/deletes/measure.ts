@@ -24,8 +24,8 @@ export interface Result extends Readonly<ReadCounts> {
 export const KEYS = 1000;
 /** Each reader makes this many reads between two deletes, so it has nearly every key that is deleted. */
 export const READS_PER_DELETE = 20;
-/** These deletes compile the code, and give the near caches time to adapt to the steady traffic. */
-const WARM_UP_DELETES = 300;
+/** The deletes during this time compile the code. After only 3 s, the median is still about a third higher. */
+const WARM_UP_MS = 30_000;
 /** The readers continue for this long after the last delete, so that a reader that was frozen can show stale values. */
 const AFTERMATH_MS = 500;
 const MAX_MEMORY_BYTES = 64 * 1024 ** 2;
@@ -52,7 +52,7 @@ export async function measure(scenario: Scenario, deletes: number): Promise<Resu
     // If many readers warmed up at once, they would starve the server, and others could not connect.
     for (let seed = 1; seed <= scenario.readers; seed++)
       readers.push(await startScript(SCRIPT, { ...setup, seed } satisfies ReaderSetup));
-    await writer.run(WARM_UP_DELETES);
+    await writer.run(0, sleep(WARM_UP_MS));
     await takeCounts(readers);
     const deleting = writer.run(deletes, changing && scenario.change?.(changing));
     const [{ durationsMs, failedDeletes }] = await Promise.all([
@@ -99,17 +99,17 @@ class Writer {
     this.#acknowledged = Database.create(acknowledgedPath, KEYS);
   }
 
-  /** A delete does not wait for earlier ones, so a stall counts for every delete that it delays. The deletes outlast `change`. */
+  /** A delete does not wait for earlier ones, so a stall counts for every delete that it delays. The deletes outlast `until`. */
   async run(
     count: number,
-    change?: Promise<unknown>,
+    until?: Promise<unknown>,
   ): Promise<{ durationsMs: number[]; failedDeletes: number }> {
     const deletes: Promise<{ ms: number; hasFailed: boolean }>[] = [];
-    let isChanging = change !== undefined;
-    void change?.finally(() => {
-      isChanging = false;
+    let isWaiting = until !== undefined;
+    void until?.finally(() => {
+      isWaiting = false;
     });
-    while (deletes.length < count || isChanging) {
+    while (deletes.length < count || isWaiting) {
       await sleep(this.#intervalMs);
       deletes.push(this.#change());
     }
