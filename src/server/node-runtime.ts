@@ -47,6 +47,7 @@ import { pushBusyKey } from './keyspace/busy-key.js';
 import { HotKeys } from './keyspace/hot-key-sampler.js';
 import { Keyspace } from './keyspace/keyspace.js';
 import { Leases } from './keyspace/lease-sessions.js';
+import { NextValues } from './keyspace/next-values.js';
 import { OpenCollections } from './keyspace/open-collections.js';
 import { Tracking } from './keyspace/tracking.js';
 import { ALL_DATABASES, Watches } from './keyspace/watches.js';
@@ -92,6 +93,7 @@ export class NodeRuntime implements CommandNode {
   readonly deleteDelays = new DeleteDelays(this);
   readonly tracking: Tracking;
   readonly leases: Leases;
+  readonly nextValues = new NextValues();
   readonly keyspace: Keyspace;
   readonly hotKeys: HotKeys;
   readonly pubsub: PubSub;
@@ -309,6 +311,7 @@ export class NodeRuntime implements CommandNode {
     const { stats, store } = this;
     this.gate?.tick();
     this.tracking.forgetHolders(nowMs);
+    this.nextValues.forgetExpired(nowMs);
     this.acks.tick();
     this.deleteDelays.tick(nowMs);
     this.hotKeys.tick(nowMs);
@@ -346,6 +349,7 @@ export class NodeRuntime implements CommandNode {
   /** Notifies other sessions of what the event has changed. */
   #notify(): void {
     this.current = undefined;
+    if (this.nextValues.hasDue) this.nextValues.sendDue();
     if (this.leases.hasWoken) this.leases.answerWoken();
     if (this.tracking.hasBroadcasts) this.tracking.broadcast();
     if (this.acks.isDue) this.acks.release();

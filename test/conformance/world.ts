@@ -180,6 +180,12 @@ export class EngineClient implements EngineListener {
     this.#note('untrusted');
   }
 
+  awaitsNext(): boolean {
+    return false;
+  }
+
+  onNext(): void {}
+
   onUntracked(key: string): void {
     this.#note('untracked', key);
   }

@@ -1,7 +1,7 @@
 /** The rules for the hits that the default near cache serves under a read lease. */
 import assert from 'node:assert/strict';
 import type { Cache } from '#layers/client';
-import { eventually } from '../harness/eventually.js';
+import { becomesTrue, eventually } from '../harness/eventually.js';
 import { describeOn, keep, outcomeOfGet, testRule } from './confirmed-hits.testkit.js';
 
 /** Reads a key until a hit is counted before its call returns, which shows that it has not waited for the node. */
@@ -51,6 +51,37 @@ describeOn(['nuthatch'], (port) => {
         assert.equal(await outcomeOfGet(cache, 'k'), 'near');
         await change(other);
         assert.equal(await cache.getOrLoad('k', () => 2), 2);
+      },
+    );
+  }
+
+  const reloads = {
+    set: (other: Cache) => other.set('k', 2, { tags: ['tag'] }),
+    'a delete and a load': async (other: Cache) => {
+      await other.delete('k');
+      await other.getOrLoad('k', () => 2, { tags: ['tag'] });
+    },
+  };
+  for (const [name, reload] of Object.entries(reloads)) {
+    testRule(
+      'forgetsTags',
+      `after ${name}, a busy process has the new value without reading it`,
+      async (scene) => {
+        scene.allowLeases();
+        const { cache, other } = await scene.pair(port());
+        // On a busy machine, the read lease may end before the change.
+        const isPushed = async (): Promise<boolean> => {
+          await other.set('k', 1);
+          await lease(cache, 'k');
+          await lease(cache, 'k');
+          await reload(other);
+          return becomesTrue(() => cache.stats().near?.entries === 1, { timeoutMs: 1_000 });
+        };
+        await eventually(isPushed, 'the node has pushed the value');
+        const { hits } = cache.stats();
+        assert.deepEqual([await cache.get('k'), cache.stats().hits], [2, hits]);
+        await other.deleteByTag('tag');
+        assert.equal(await cache.get('k'), undefined);
       },
     );
   }

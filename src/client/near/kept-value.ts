@@ -19,7 +19,7 @@ import { isObject, type ValueTemplate, valueTemplateOf } from './value-template.
 /** The size limit for a template, as a fraction of `maxBytes`. A larger one might not fit, so the value is kept in serialized form. */
 const MAX_CLONED_SHARE = 1 / 16;
 /** The memory overhead of a `KeptValue`. */
-const KEPT_BYTES = 88;
+const KEPT_BYTES = 96;
 
 /** Readers get clones of the template if there is one, and otherwise share the value. */
 export interface SharedValue {
@@ -34,6 +34,7 @@ export class KeptValue {
   readonly source: Source;
   readonly schema: Schema | undefined;
   readonly tags: readonly string[] | undefined;
+  readonly refreshes: NearFacts['refreshes'];
   readonly #template: ValueTemplate | undefined;
   readonly #value: unknown;
   readonly #promise: Promise<unknown> | undefined;
@@ -43,6 +44,7 @@ export class KeptValue {
     this.source = source;
     this.schema = facts.schema;
     this.tags = facts.tags;
+    this.refreshes = facts.refreshes;
     this.#template = template;
     this.#value = value;
     this.#promise = template === undefined ? Promise.resolve(value) : undefined;

@@ -61,6 +61,8 @@ export interface LocalValuesParts {
 const MAX_EVENT_MS = 10;
 /** Updating the LRU order takes several reads of cold memory, so most hits skip it. */
 const HITS_PER_MOVE = 8;
+/** A pushed value that nobody reads is wasted, so a value must have had this many hits for the next one to be wanted. */
+const BUSY_HITS = 2;
 
 export class LocalValues {
   readonly policy: KeepPolicy;
@@ -230,6 +232,12 @@ export class LocalValues {
     if (!this.#table.enter(key, entry, stamp, nowMs)) return false;
     this.policy.entered(nowMs);
     return nowMs < source.untilMs;
+  }
+
+  /** Returns the entry of a key if it has had enough hits that its next value will probably be read too. */
+  busyEntry(key: string): Pick<KeptValue, 'schema' | 'refreshes'> | undefined {
+    const kept = this.#table.peek(key);
+    return kept !== undefined && kept.hits >= BUSY_HITS && !this.#isClosed ? kept : undefined;
   }
 
   // -- Changes

@@ -13,14 +13,18 @@
  * a write lease answers nil, because another node may be changing its keys. A slow process is granted 0 ms, and each hit of that
  * process then waits for its own confirmation.
  *
+ * With the acknowledgement, a process can ask the node to push the key's next value (server/keyspace/next-values.ts).
+ *
  * Tracking is turned on together with the first probe (hit-confirmer.ts), so a process that keeps no value pays nothing for it.
  */
 import { ReadLease } from '../../base/index.js';
 import type { Reply } from '../../resp/index.js';
 import type { Connection } from '../connection/connection.js';
 import { skipBulk } from '../connection/string-decoders.js';
+import { hitAnswer } from '../drivers/answer.js';
 import { ClientError, ReplyFailure } from '../errors/errors.js';
 import { leaseClock, type TimeSource } from '../time/time-source.js';
+import type { Serializer } from '../values/serializer.js';
 import {
   type ChangeSink,
   type ChangeStream,
@@ -58,6 +62,8 @@ export class NuthatchStream implements ChangeStream, ConfirmProtocol {
   #ownName: string | undefined;
   /** True if another client may be waiting for the planned acknowledgement. */
   #isAckAwaited = false;
+  /** The keys whose next values that acknowledgement asks for. */
+  readonly #awaited: string[] = [];
 
   constructor(parts: StreamParts) {
     this.confirmer = new HitConfirmer(parts, this);
@@ -112,14 +118,45 @@ export class NuthatchStream implements ChangeStream, ConfirmProtocol {
   }
 
   pushed([, keys, note]: readonly Reply<string>[]): void {
+    const key = Array.isArray(keys) ? String(keys[0]) : undefined;
+    const isOwn = key !== undefined && key === this.#ownName;
+    if (key !== undefined && !isOwn && note !== 'nolease' && this.#sink.awaitsNext(key))
+      this.#awaited.push(key);
     forEachInvalidatedKey(keys, this.#invalidate);
     this.#lease.pushed();
-    const isOwn = Array.isArray(keys) && keys[0] === this.#ownName;
     this.#ownName = undefined;
     if (note === 'nolease') return;
     // The client's own deletes do not wait for it, so their acknowledgements can share a later write.
     this.#isAckAwaited ||= !isOwn;
     this.#planAck();
+  }
+
+  /** Handles a `value` push. A value that cannot be decoded is left to an ordinary read, which reports it. */
+  valuePushed([, key, data, ms, loadMs, tags]: readonly Reply<string>[], serializer: Serializer): void {
+    const node = this.#node;
+    if (!this.isTracking || typeof ms !== 'number' || typeof loadMs !== 'number' || !Array.isArray(tags))
+      return;
+    const text = typeof data === 'string' ? data : undefined;
+    let value: unknown;
+    try {
+      value = text === undefined ? undefined : serializer.decode(text);
+    } catch {
+      return;
+    }
+    const freshMs = ms < 0 ? Number.POSITIVE_INFINITY : ms;
+    const stamp = this.#sink.stamp(node);
+    const hit = hitAnswer(
+      value,
+      text?.length ?? 0,
+      freshMs,
+      loadMs,
+      stamp,
+      node,
+      undefined,
+      tags.map(String),
+      this.confirmer,
+    );
+    this.#sink.onNext(String(key), hit);
   }
 
   probe(_key: string, deadlineMs: number): Promise<boolean> {
@@ -193,8 +230,15 @@ export class NuthatchStream implements ChangeStream, ConfirmProtocol {
   readonly #acknowledge = (): void => {
     const canWait = !this.#isAckAwaited;
     this.#isAckPlanned = this.#isAckAwaited = false;
-    if (this.isTracking)
-      this.#connection.sendUnanswered(['LEASE.PUSHES', this.#lease.pushes, 0], { canWait });
+    const awaited = this.#awaited.splice(0);
+    if (!this.isTracking) return;
+    const commands = [
+      ['LEASE.PUSHES', this.#lease.pushes, 0],
+      ...awaited.map((key) => ['LEASE.GET', key, 'NEXT']),
+    ];
+    // The last command causes the write of all.
+    for (const command of commands)
+      this.#connection.sendUnanswered(command, { canWait: canWait || command !== commands.at(-1) });
   };
 }
 

@@ -13,7 +13,7 @@ export const leaseCommands = [
     since: '0.1.0',
     summary: 'Returns a value, or a lease to load it.',
     syntax:
-      'key [NOLEASE | COPY | EARLY | WRITE] [WAIT milliseconds] [LEASE milliseconds] [SHARE milliseconds] [NESTED] [QUIET] [KEEP]',
+      'key [NOLEASE | COPY | EARLY | WRITE | NEXT] [WAIT milliseconds] [LEASE milliseconds] [SHARE milliseconds] [NESTED] [QUIET] [KEEP]',
   },
   {
     name: 'lease.fill',

@@ -19,6 +19,7 @@ import type { SessionTable } from '../connection/session-table.js';
 import type { HotKeys } from '../keyspace/hot-key-sampler.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import type { Leases } from '../keyspace/lease-sessions.js';
+import type { NextValues } from '../keyspace/next-values.js';
 import type { OpenCollections } from '../keyspace/open-collections.js';
 import type { Tracking } from '../keyspace/tracking.js';
 import type { Watches } from '../keyspace/watches.js';
@@ -68,6 +69,7 @@ export interface CommandNode {
   readonly watches: Watches;
   readonly tracking: Tracking;
   readonly leases: Leases;
+  readonly nextValues: NextValues;
   readonly hotKeys: HotKeys;
   readonly pubsub: PubSub;
   readonly scripts: Scripts;

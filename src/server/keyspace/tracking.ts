@@ -195,6 +195,23 @@ export class Tracking {
     tracking.confirmations ??= new Confirmations();
   }
 
+  /** Returns true if a value may be pushed to the session, which needs RESP3 and the invalidations of single keys. */
+  mayKeep({ tracking, protocol, closed }: Session): boolean {
+    return (
+      !closed &&
+      protocol === 3 &&
+      tracking?.confirmations !== undefined &&
+      !tracking.broadcast &&
+      tracking.redirect === 0
+    );
+  }
+
+  /** Tracks a value that has just been pushed to a session. */
+  keepPushed(session: Session, key: Block, length: number): void {
+    this.#rememberRead(session, 2 * session.id + 1, key, 0, length);
+    this.#node.accountExternalBytes();
+  }
+
   remember(session: Session, command: CommandTraits, request: Request): void {
     const reader = this.readerOf(session);
     this.#keeper = undefined;

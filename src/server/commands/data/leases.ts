@@ -32,14 +32,17 @@ const MAX_ERROR_BYTES = 1_024;
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
 export const leaseHandlers = {
-  /** LEASE.GET key [NOLEASE | COPY | EARLY | WRITE] [WAIT ms] [LEASE ms] [SHARE ms] [NESTED] [QUIET] [KEEP] */
+  /** LEASE.GET key [NOLEASE | COPY | EARLY | WRITE | NEXT] [WAIT ms] [LEASE ms] [SHARE ms] [NESTED] [QUIET] [KEEP] */
   'lease.get'(session, request) {
     if (!parseGetOptions(session, request)) return;
     if (request.lengths[1] > MAX_KEY_BYTES) return session.out.error(errors.keyTooLong);
     if (options.isNested) session.node.leases.table.barriers.hasLoaders = true;
     if (options.isQuiet) session.node.hotKeys.skipCommand();
     if (options.writes) beginWrite(session, request);
-    else if (options.waitMs > 0 && !session.inExec) askAndWait(session, request, options.waitMs);
+    else if (options.wantsNext) {
+      session.node.nextValues.request(session, request);
+      session.out.ok();
+    } else if (options.waitMs > 0 && !session.inExec) askAndWait(session, request, options.waitMs);
     else {
       const answer = ask(session, request, session.protocol === 3);
       // Only a hit is tracked. Otherwise, the fill would send an invalidation to every client that has missed the key.
@@ -68,6 +71,7 @@ export const leaseHandlers = {
     if (outcome === 'accepted') {
       node.stats.leaseFills++;
       if (fill.keeps) node.tracking.keep(session);
+      node.nextValues.filled(session, request, fill.keeps);
       changed(session, request, 1);
       if (isNew) notify(session, request, 1, 'new');
       notify(session, request, 1, 'set');
@@ -186,6 +190,7 @@ const options = {
   /** True if the read is not a lookup of the application, so that it counts neither as a hit nor as a miss. */
   isQuiet: false,
   keeps: false,
+  wantsNext: false,
   waitMs: 0,
   leaseMs: DEFAULT_LEASE_MS,
   shareMs: undefined as number | undefined,
@@ -200,6 +205,7 @@ function parseGetOptions(session: CommandSession, request: Request): boolean {
   options.isNested = false;
   options.isQuiet = false;
   options.keeps = false;
+  options.wantsNext = false;
   options.waitMs = 0;
   options.leaseMs = DEFAULT_LEASE_MS;
   options.shareMs = undefined;
@@ -215,6 +221,7 @@ function parseGetOptions(session: CommandSession, request: Request): boolean {
     // An early refresh follows a hit, which has been counted.
     else if (request.is(i, 'EARLY')) options.early = options.isQuiet = true;
     else if (request.is(i, 'WRITE')) options.writes = true;
+    else if (request.is(i, 'NEXT')) options.wantsNext = options.isQuiet = true;
     else if (request.is(i, 'WAIT') && hasValue) {
       const ms = msArgument(session, request, ++i, 1, MAX_MS);
       if (ms === undefined) return false;
