@@ -229,6 +229,11 @@ export class NodeService {
       if (question.kind === 'read') return this.#readForNear(session, question, step);
       if (question.kind === 'fill') return this.#fillForNear(session, question, step);
       if (question.kind === 'probe') return question;
+      if (question.kind === 'next') {
+        this.#tracking.awaitNext(session, question.key);
+        this.#pushValue(question.key, step);
+        return undefined;
+      }
       if (question.kind === 'end') {
         this.#tracking.end(session);
         return undefined;
@@ -532,8 +537,15 @@ export class NodeService {
     if (isAccepted) {
       this.#execute({ key, value }, step);
       this.keepFilled(session, key, step);
+      this.#pushValue(key, step);
     }
     return { kind: 'filled', key, value, stamp, copyOf: this.#shardEpoch(), isAccepted };
+  }
+
+  #pushValue(key: string, step: ServiceStep): void {
+    const value = this.#isHere(key) && this.holdsLease(step) ? this.#parts.store.read(key) : undefined;
+    if (value !== undefined)
+      this.#tracking.pushValue({ kind: 'value', key, value, copyOf: this.#shardEpoch() }, step);
   }
 
   #shardEpoch(): ShardEpoch {

@@ -17,6 +17,7 @@ const MARKS = [
   'near-hit',
   'confirmed-hit',
   'fill-kept',
+  'value-pushed',
   'slow-reader',
   'push-lost',
   'half-open',

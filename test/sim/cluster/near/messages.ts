@@ -27,6 +27,8 @@ export type NearQuestion =
     }
   /** LEASE.FILL with KEEP. It has no token, and is accepted if the key is missing. The client's stamp comes back. */
   | { readonly kind: 'fill'; readonly key: string; readonly value: number; readonly stamp: number }
+  /** LEASE.GET with NEXT. */
+  | { readonly kind: 'next'; readonly key: string }
   /** This stands for the acknowledgements and keep-alive probes of TCP. It has no effect on read leases. */
   | { readonly kind: 'probe' }
   /** The client serves nothing more that came over this connection, and closes it. */
@@ -65,6 +67,8 @@ export type NearAnswer =
       readonly mayKeep: boolean;
       readonly primary: NodeId | undefined;
     }
+  /** The push of a key's next value. */
+  | { readonly kind: 'value'; readonly key: string; readonly value: number; readonly copyOf: ShardEpoch }
   /** The hot keys that may be read from these replicas. */
   | { readonly kind: 'copies'; readonly keys: readonly string[]; readonly replicas: readonly NodeId[] }
   /** The key has changed; without a key, everything. `isLeased` is false if the push carries `nolease`. */

@@ -65,6 +65,9 @@ export class NodeTracking {
   /** Oldest first. */
   readonly #readers = new Map<string, Set<number>>();
 
+  /** The connections that have asked for the next value of each key. */
+  readonly #waiting = new Map<string, Set<number>>();
+
   readonly #random: Random;
 
   /** `life` is unique for each start of a node. */
@@ -186,6 +189,26 @@ export class NodeTracking {
     if (this.#readers.size <= MAX_KEYS || oldest === undefined) return;
     this.#readers.delete(oldest[0]);
     this.tellEvicted(...oldest, step);
+  }
+
+  awaitNext(id: number, key: string): void {
+    this.#waiting.set(key, (this.#waiting.get(key) ?? new Set<number>()).add(id));
+  }
+
+  /** Sends a value to the connections that have asked for it. */
+  pushValue(answer: Extract<NearAnswer, { kind: 'value' }>, step: TrackingStep): void {
+    const ids = this.#waiting.get(answer.key) ?? [];
+    this.#waiting.delete(answer.key);
+    for (const id of ids) {
+      const session = this.#byId.get(id);
+      if (session === undefined) continue;
+      this.#send(session, answer, step);
+      this.keepPushed(id, answer.key, step);
+    }
+  }
+
+  protected keepPushed(id: number, key: string, step: TrackingStep): void {
+    this.remember(id, key, step);
   }
 
   /** Without room for the key they would not hear of later changes. */

@@ -5,6 +5,7 @@ import { clusterMutants } from '../model-mutants.js';
 import { NodeService } from '../node-service.js';
 import { moveMutants } from '../resize/move-mutants.js';
 import { type NearConnection, NearReader, type ReaderEffects } from './near-reader.js';
+import { NodeTracking } from './node-tracking.js';
 import { type Grant, OnDemandReader } from './on-demand-reader.js';
 
 /** The keys whose pushes each reader has confirmed, but that it has not dropped yet. */
@@ -76,6 +77,10 @@ export const onDemandMutants: Mutants = {
   'kept-fill-untracked': mutant(
     'a node tracks the key of a fill with KEEP',
     always(NodeService, 'keepFilled', undefined),
+  ),
+  'pushed-value-untracked': mutant(
+    'a node tracks the key of a value that it pushes',
+    always(NodeTracking, 'keepPushed', undefined),
   ),
   'refused-fill-kept': mutant(
     'a client keeps a loaded value only if its fill is accepted',

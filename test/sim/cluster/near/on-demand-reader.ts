@@ -106,6 +106,9 @@ export class OnDemandReader extends NearReader {
     nowMs: number,
     effects: ReaderEffects,
   ): void {
+    const dropped = answer.kind === 'push' && answer.isLeased ? answer.key : undefined;
+    if (dropped !== undefined && this.near.has(dropped, nowMs))
+      this.send(connection, { kind: 'next', key: dropped }, nowMs, effects);
     super.take(connection, answer, nowMs, effects);
     if (answer.kind === 'grant') this.#granted(connection, answer, nowMs, effects);
     else if (answer.kind === 'push') {
@@ -114,6 +117,10 @@ export class OnDemandReader extends NearReader {
     } else if (answer.kind === 'read' && answer.mayKeep && answer.value === undefined) {
       const fill = { kind: 'fill', key: answer.key, value: this.nextId(), stamp: this.stamp() } as const;
       this.send(connection, fill, nowMs, effects);
+    } else if (answer.kind === 'value') {
+      const { key, value, copyOf } = answer;
+      effects.mark('value-pushed');
+      this.enter(key, { value, copyOf, connection }, this.stamp(), nowMs);
     } else if (answer.kind === 'filled' && this.keepsFill(answer.isAccepted)) {
       const { key, value, copyOf, stamp } = answer;
       effects.mark('fill-kept');
