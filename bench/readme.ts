@@ -17,30 +17,28 @@ export function withFigures(readme: string): string {
 }
 
 function loaders(): string[] {
-  const web = savedTable('web:production');
-  const caches = [/^Nuthatch, default/, /^Nuthatch on Valkey, default/, /^node-redis/].map((name) =>
-    web.row(name),
-  );
-  const line = (label: string, column: string) => [label, ...caches.map((row) => row.value(column))];
-  const rate = (situation: RegExp) =>
-    savedTable('web:situations').row(situation).value('requests/s, on Nuthatch');
+  const web = savedTable('web:reach');
+  const columns = ['Nuthatch, default options', 'Nuthatch on Valkey, default options', 'node-redis'];
+  const line = (label: string, fact: RegExp) => [label, ...columns.map((one) => web.row(fact).value(one))];
+  const cpu = (situation: RegExp) => web.row(situation).value(columns[0]);
   return [
     markdownTable(
       [
-        `[A web server with four processes](${PAGES}/client.md#in-a-web-server)`,
+        `[Four web processes, 0.8 ms from the cache](${PAGES}/client.md#in-a-web-server)`,
         'Nuthatch',
         'Nuthatch on Valkey',
         'node-redis on Valkey',
       ],
       [
-        line('Queries per 1,000 requests', 'loads per 1,000 requests'),
-        line('Stale reads', 'stale reads'),
-        line('CPU time, relative', 'CPU time per request'),
-        line('Requests per second, relative', 'requests per second'),
+        line('Requests per second, relative', /^four distant.*requests per second/),
+        line('Median latency, relative', /^four distant.*median latency/),
+        line('CPU time, relative', /^four distant.*CPU time/),
+        line('Queries per 1,000 requests', /^four distant.*loads/),
+        line('Stale reads, in all situations', /^stale reads/),
       ],
     ),
-    `The speed [depends on your traffic](${PAGES}/client.md#default-options-in-other-situations). One process handles ${rate(/^no deletes/)} times as many requests as with node-redis
-if no key is deleted, ${rate(/uniform keys/)} times as many if no key is popular, and ${rate(/^a delete in every/)} times if every request deletes one.`,
+    `The speed depends on your traffic. On loopback, one process needs ${cpu(/^one process/)} times the CPU time of node-redis,
+${cpu(/uniform keys/)} times if no key is popular, and ${cpu(/^a delete in every/)} times if every request deletes one.`,
   ];
 }
 
@@ -99,7 +97,7 @@ function queries(): string[] {
       ],
     ),
     `A write waits for all processes that are reading. With 30 of them, it takes [${write(/^30 processes, Nuthatch/)} instead of ${write(/^30 processes, no cache/)} ms](${PAGES}/cached-queries.md#writes).
-Loaders are much cheaper: in the web server above, cached queries need ${cpu} times the CPU time of node-redis.`,
+Loaders are much cheaper: in a web server, cached queries need ${cpu} times the CPU time of node-redis.`,
   ];
 }
 

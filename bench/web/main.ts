@@ -6,7 +6,6 @@
  * The applications have one core. This process is the load generator and the delaying proxy, and shares the other core
  * with the cache servers.
  */
-import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { basename, join } from 'node:path';
@@ -21,28 +20,11 @@ import { sum } from '../statistics.js';
 import type { Entrant } from './deployment.js';
 import { measureStep } from './measure.js';
 import type { WebBenchOptions } from './options.js';
-import {
-  groupsOf,
-  isOnlyPrinted,
-  planSteps,
-  type Step,
-  secondsPerRow,
-  type TableName,
-  tableContents,
-} from './plan.js';
+import { groupsOf, planSteps, type Step, secondsPerRow, type TableName, tableContents } from './plan.js';
 import { webPlot } from './plot.js';
 import { type RowName, rows } from './rows.js';
 import { type SituationName, situations, type Workload } from './situations.js';
-import {
-  aligned,
-  detailsTable,
-  librariesTable,
-  productionTable,
-  type Result,
-  reachTable,
-  risksTable,
-  situationsTable,
-} from './tables.js';
+import { aligned, detailsTable, productionTable, type Result, reachTable, risksTable } from './tables.js';
 import { type Keys, uniformKeys, zipfKeys } from './workload.js';
 
 export { help, parseOptions } from './options.js';
@@ -51,8 +33,6 @@ const thisCheckout = fileURLToPath(new URL('../../../', import.meta.url));
 const PLOT = 'docs/images/web.svg';
 const formats = {
   production: productionTable,
-  libraries: librariesTable,
-  situations: situationsTable,
   reach: reachTable,
   risks: risksTable,
 };
@@ -111,7 +91,7 @@ async function measureAndPrint(step: PreparedStep, options: WebBenchOptions): Pr
   const { situation, workload, entrants, keys } = step;
   const { applicationCore, otherCore } = options;
   const setting = { workload, keys, applicationCore, otherCore };
-  const label = situation === 'node' ? `Node.js ${majorVersionOf(workload)}` : situations[situation].label;
+  const { label } = situations[situation];
   console.log(`\nMeasuring ${label} (about ${duration(step.seconds)}). CPU time relative to node-redis:`);
   const startMs = performance.now();
   const summaries = await measureStep(step, entrants, setting, options);
@@ -164,16 +144,12 @@ function versionsOf(entrants: readonly Entrant[]): string[] {
   return [...new Set([...clients, ...versions])].filter((version) => version !== undefined);
 }
 
-function majorVersionOf({ node = process.execPath }: Workload): number {
-  return Number.parseInt(execFileSync(node, ['--version'], { encoding: 'utf8' }).slice(1), 10);
-}
-
 function duration(seconds: number): string {
   return seconds < 120 ? `${Math.round(seconds)} s` : `${(seconds / 60).toFixed(1)} minutes`;
 }
 
 function save(table: TableName, results: readonly Result[], setup: object, options: WebBenchOptions): void {
-  if (options.save === undefined || isOnlyPrinted(table)) return;
+  if (options.save === undefined || table === 'risks') return;
   writeResults(`${options.save}-${table}`, { ...setup, options, results });
   writeTable(`web:${table}`, formats[table](results));
   if (table !== 'production') return;

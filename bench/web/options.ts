@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { list, type OptionChecks, type Parsed, resolved, userPath } from '../options.js';
-import { isOnlyPrinted, type TableName, tableContents, tableNames } from './plan.js';
+import { type TableName, tableContents, tableNames } from './plan.js';
 import { REFERENCE, type RowName, rowNames, rows } from './rows.js';
 import { type SituationName, situationNames, situations, type Workload } from './situations.js';
 
@@ -35,10 +35,8 @@ export const help = `npm run bench -- web: compares caches in a web server
   npm ci --prefix bench/rivals                                   installs bentocache, which is skipped otherwise
   npm run bench -- web --quick --rows default --situations lone  measures one row in one situation
   npm run bench -- web --quick --rows default --profile DIR      also profiles it
-  npm run bench -- web --tables production --node PROGRAM --save web    updates the first table in the docs, and the plot
-  npm run bench -- web --tables libraries --save web
-  npm run bench -- web --tables situations --trace FILE --node PROGRAM --save web
-  npm run bench -- web --tables reach
+  npm run bench -- web --tables reach --save web                 updates the first table in the docs
+  npm run bench -- web --tables production --node PROGRAM --save web    updates the second one, and the plot
   npm run bench -- web --tables risks --baseline CHECKOUT
 
 A node:http server has one core, and the cache server and the load generator share the other. Each request reads three
@@ -50,10 +48,8 @@ Their requests make the three reads one after another. The results include the r
 
 Tables
   production         Four processes whose loaders query PostgreSQL, with each way to use Nuthatch. It needs --node.
-  libraries          All libraries under the standard workload, and their stale reads. This is the default.
-  situations         The default options of Nuthatch in other situations. It needs --trace and --node.
-  reach              The speed goals: throughput, latency and CPU time at a distance and on loopback, with the stale reads
-                     of each library. This table is only printed.
+  reach              Throughput, latency and CPU time at a distance and on loopback, with the stale reads of each
+                     library. This is the default.
   risks              The situations in which a near cache could hurt. This table is only printed.
 
 Rows
@@ -75,7 +71,6 @@ What to measure
 The workload
   --trace FILE       Read the keys of a trace in its order. For the format, see: npm run bench -- misses --help
   --node PROGRAM     Run the application and the Nuthatch node with this Node.js.
-                     In the table of situations, each of these two options affects only its own line.
   --processes N      The number of application processes, which share their core (default: 1).
   --connections N    The number of HTTP connections (default: 50).
   --keys N           The number of keys, which have a Zipf distribution (default: 10000).
@@ -87,7 +82,7 @@ The workload
 
 How long to measure
   --sets N           How often each row is measured with new processes (default: 3). The situations production, large, uniform,
-                     processes, distant and paced get two thirds as many sets, and the last three situations get one.
+                     processes, distant and paced get two thirds as many sets, and the last two situations get one.
   --rounds N         The number of rounds of each set (default: 1).
   --seconds S        The measured time of each row in a round (default: 1.5).
   --warm-up N        The number of requests with which each application process compiles its code (default: 20000).
@@ -129,8 +124,8 @@ function resolve(values: Values, checks: OptionChecks): WebBenchOptions {
   }
   const changes = ['processes', 'connections', 'keys', 'distance', 'rate', 'postgres', 'reads-only'] as const;
   const isChanged = changes.some((name) => values[name] !== undefined);
-  if (values.save !== undefined && (isChanged || options.tables.every(isOnlyPrinted)))
-    checks.problems.push('--save needs a table other than reach and risks, and the standard workload.');
+  if (values.save !== undefined && (isChanged || options.tables.every((table) => table === 'risks')))
+    checks.problems.push('--save needs a table other than risks, and the standard workload.');
   return options;
 }
 
@@ -141,7 +136,7 @@ function tablesOf(values: Values, checks: OptionChecks): TableName[] {
   if (tables === undefined) {
     const { processes, distance, rate, trace, node, baseline, also } = values;
     return (choice ?? processes ?? distance ?? rate ?? trace ?? node ?? baseline ?? also) === undefined
-      ? ['libraries']
+      ? ['reach']
       : [];
   }
   if (choice !== undefined)

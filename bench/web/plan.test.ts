@@ -10,24 +10,16 @@ function plan(command: string, baselines: string[] = []): Step[] {
 }
 
 test('tables share their situations, and only those of the risks run the baseline', () => {
-  const steps = plan(`--tables situations,risks --trace t.csv --node ${process.execPath}`, ['old']);
+  const steps = plan('--tables reach,risks', ['old']);
   const where = (has: (step: Step) => unknown): string =>
     steps
       .filter(has)
       .map((step) => step.situation)
       .join(' ');
-  assert.equal(steps.length, 10);
+  assert.equal(steps.length, 9);
   assert.equal(
     where(({ baselines }) => baselines.length),
-    'lone uniform deletes processes killed short-lived',
-  );
-  assert.equal(
-    where(({ workload }) => workload.trace),
-    'trace',
-  );
-  assert.equal(
-    where(({ workload }) => workload.node),
-    'node',
+    'processes deletes uniform lone killed short-lived',
   );
 });
 
@@ -44,8 +36,8 @@ test('without a table, the options apply to every situation, and node-redis alwa
 
 test('options that contradict each other, or that would save a misleading table, are refused', () => {
   for (const [command, problem] of [
-    ['--tables situations', /needs the option --trace.*needs the option --node/],
-    ['--tables libraries --rows near', /cannot be combined/],
+    ['--situations trace,production', /needs the option --trace.*needs the option --node/],
+    ['--tables reach --rows near', /cannot be combined/],
     ['--rows near --save web', /--save needs/],
     ['--keys 5 --save web', /--save needs/],
     ['--node no-such-program', /--node must name/],

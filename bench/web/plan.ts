@@ -1,6 +1,6 @@
 /** Decides which rows run in which situations. Tables that need the same situation share its measurement. */
 import type { WebBenchOptions } from './options.js';
-import { LIMIT, REFERENCE, type RowName, rowNames, rows } from './rows.js';
+import { REFERENCE, type RowName, rowNames, rows } from './rows.js';
 import { type SituationName, situations, type Workload } from './situations.js';
 
 /** The measurement of some rows in one situation. */
@@ -36,14 +36,6 @@ export const tableContents = {
       'queries',
     ],
   },
-  libraries: {
-    situations: ['standard', 'stale'],
-    rows: [LIMIT, 'node-redis-cache', 'ioredis', 'bentocache', ...defaults, 'off', 'near', 'tags'],
-  },
-  situations: {
-    situations: ['reads-only', 'trace', 'node', 'large', 'lone', 'uniform', 'deletes', 'processes'],
-    rows: [LIMIT, ...defaults],
-  },
   reach: {
     situations: ['distant', 'paced', 'standard', 'processes', 'deletes', 'uniform'],
     rows: ['node-redis-cache', 'bentocache', ...defaults],
@@ -54,11 +46,6 @@ export const tableContents = {
 export type TableName = keyof typeof tableContents;
 export const tableNames = Object.keys(tableContents) as TableName[];
 
-/** These tables have no place in the docs, so they cannot be saved. */
-export function isOnlyPrinted(table: TableName): table is 'reach' | 'risks' {
-  return table === 'reach' || table === 'risks';
-}
-
 /** A brief situation gets this share of the warm-up. */
 const BRIEF_WARM_UP = 0.1;
 
@@ -68,12 +55,9 @@ export function planSteps(options: WebBenchOptions): Step[] {
   const chosen: readonly Contents[] = isFree ? [options] : tables.map((name) => tableContents[name]);
   const risks: readonly SituationName[] = tables.includes('risks') ? tableContents.risks.situations : [];
   return [...new Set(chosen.flatMap((one) => one.situations))].map((situation) => {
-    const { change, needs, isBrief, isSlow } = situations[situation];
+    const { change, isBrief, isSlow } = situations[situation];
     const wanted = chosen.filter((one) => one.situations.includes(situation)).flatMap((one) => one.rows);
-    const standard = { ...options.workload };
-    for (const option of ['trace', 'node'] as const)
-      if (!isFree && option !== needs) standard[option] = undefined;
-    const workload = { ...standard, ...change?.(standard) };
+    const workload = { ...options.workload, ...change?.(options.workload) };
     return {
       situation,
       workload,

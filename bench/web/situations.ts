@@ -27,7 +27,7 @@ export interface Situation {
   readonly label: string;
   /** Returns what differs from the standard workload. */
   readonly change?: (standard: Workload) => Partial<Workload>;
-  /** The option that the situation cannot run without. In a table, that option affects no other situation. */
+  /** The option that the situation cannot run without. */
   readonly needs?: 'trace' | 'node';
   /** This is set if the situation only counts events, so that it needs neither compiled code nor several sets. */
   readonly isBrief?: boolean;
@@ -35,7 +35,6 @@ export interface Situation {
   readonly isSlow?: boolean;
 }
 
-const fourProcesses = () => ({ processes: 4 });
 const distant = ({ distanceMs }: Workload) => ({
   processes: 4,
   connections: 16,
@@ -44,7 +43,7 @@ const distant = ({ distanceMs }: Workload) => ({
 });
 
 const table = {
-  standard: { label: 'the standard workload' },
+  standard: { label: 'one process' },
   production: {
     label: 'four processes and PostgreSQL',
     change: () => ({ processes: 4, hasPostgres: true }),
@@ -53,7 +52,6 @@ const table = {
   },
   'reads-only': { label: 'no deletes', change: () => ({ deleteEvery: 0 }) },
   trace: { label: 'the keys of a real site', needs: 'trace' },
-  node: { label: 'another Node.js', needs: 'node' },
   large: { label: 'values of 16 KB', change: () => ({ valueKb: 16 }), isSlow: true },
   lone: { label: 'a lone caller', change: () => ({ connections: 1 }) },
   uniform: {
@@ -62,14 +60,13 @@ const table = {
     isSlow: true,
   },
   deletes: { label: 'a delete in every request', change: () => ({ deleteEvery: 1 }) },
-  processes: { label: 'four processes', change: fourProcesses, isSlow: true },
+  processes: { label: 'four processes', change: () => ({ processes: 4 }), isSlow: true },
   distant: { label: 'four distant processes at full load', change: distant, isSlow: true },
   paced: {
     label: 'four distant processes at a fixed rate',
     change: (standard) => ({ ...distant(standard), perSecond: standard.perSecond ?? 600 }),
     isSlow: true,
   },
-  stale: { label: 'stale reads among four processes', change: fourProcesses, isBrief: true },
   killed: { label: 'a killed process', change: () => ({ processes: 2 }), isBrief: true },
   'short-lived': { label: 'a short-lived process', isBrief: true },
 } satisfies Record<string, Situation>;

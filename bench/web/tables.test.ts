@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'vitest';
 import { webPlot } from './plot.js';
 import { summarize } from './summary.js';
-import { librariesTable, type Result, reachTable, risksTable, situationsTable } from './tables.js';
+import { type Result, reachTable, risksTable } from './tables.js';
 import type { Sample } from './turns.js';
 
 const entrants = [
@@ -46,27 +46,12 @@ const result: Result = { situation: 'lone', label: 'a lone caller', rows };
 const linesOf = (table: string): string[] => table.split('\n').slice(2);
 
 test('a ratio has the whole CPU time of application and server, and does not depend on the speed of the machine', () => {
-  assert.deepEqual(linesOf(librariesTable([result, result])).slice(0, 3), [
-    '| a plain `Map` | 0.50 | 1.60 | 20.0 | 3 of 4,500 |',
-    '| node-redis | 1.00 | 1.00 | 20.0 | 3 of 4,500 |',
-    '| Nuthatch, default options | 0.60 (0.50–0.90) | 1.60 (1.00–2.00) | 20.0 | 3 of 4,500 |',
-  ]);
-});
-
-test('the table of situations shows this checkout, and no baseline', () => {
-  assert.deepEqual(linesOf(situationsTable([result])), [
-    '| a lone caller | 1.60 (1.00–2.00) | 1.25 | 0.60 (0.50–0.90) | 0.80 | 1.00 | 1.00 |',
-  ]);
-});
-
-test('the table of situations divides the loads by those of node-redis, unless there are none', () => {
-  const lineFor = (loads: Record<string, number>): string => {
-    const changed = rows.map((one) => ({ ...one, loadsPer1000: loads[one.name] ?? 0 }));
-    return linesOf(situationsTable([{ ...result, rows: changed }]))[0];
-  };
-  assert.match(lineFor({ 'node-redis': 40, default: 20, 'default-valkey': 30 }), /\| 0\.50 \| 0\.75 \|$/);
-  assert.match(lineFor({}), /\| none \| none \|$/);
-  assert.match(lineFor({ default: 20 }), /\| 20\.0 per 1,000 against none \| none \|$/);
+  const [cpu, rate, loads] = linesOf(
+    reachTable([{ situation: 'distant', label: 'far', rows: rows.slice(0, 3) }]),
+  );
+  assert.equal(cpu, '| far: CPU time per request | 0.50 | 1.00 | 0.60 (0.50–0.90) |');
+  assert.equal(rate, '| far: requests per second | 1.60 | 1.00 | 1.60 (1.00–2.00) |');
+  assert.equal(loads, '| far: loads per 1,000 requests | 20.0 | 20.0 | 20.0 |');
 });
 
 test('the table of risks divides this checkout by the baseline, and has the longest pause of all rounds', () => {
@@ -76,12 +61,13 @@ test('the table of risks divides this checkout by the baseline, and has the long
   );
 });
 
-test('the table of goals shows latency at a fixed rate, and the stale reads of every row', () => {
-  const lines = linesOf(reachTable([{ situation: 'paced', label: 'paced', rows: rows.slice(1, 3) }]));
-  assert.deepEqual(lines, [
-    '| paced | median latency | 1.00 | 0.63 (0.50–1.00) |',
-    '|  | 99th percentile | 1.00 | 0.81 (0.75–1.00) |',
-    '|  | stale reads | 3 of 4,500 | 3 of 4,500 |',
+test('the main table shows latency at a fixed rate, and adds up the stale reads of all situations', () => {
+  const two = { ...result, rows: rows.slice(1, 3) };
+  assert.deepEqual(linesOf(reachTable([{ ...two, situation: 'paced', label: 'paced' }, two])), [
+    '| paced: median latency | 1.00 | 0.63 (0.50–1.00) |',
+    '| paced: 99th percentile | 1.00 | 0.81 (0.75–1.00) |',
+    '| a lone caller: CPU time per request | 1.00 | 0.60 (0.50–0.90) |',
+    '| stale reads in all of these | 6 of 9,000 | 6 of 9,000 |',
   ]);
 });
 

@@ -1,7 +1,7 @@
 /** Formats the tables of the web benchmark. */
 import { markdownTable } from '../results.js';
-import type { Spread } from '../statistics.js';
-import { REFERENCE, type RowName, rows } from './rows.js';
+import { type Spread, sum } from '../statistics.js';
+import { REFERENCE, rows } from './rows.js';
 import type { SituationName } from './situations.js';
 import type { Summary } from './summary.js';
 import { SLOW_DELETE_MS } from './turns.js';
@@ -44,35 +44,6 @@ export function productionTable([{ rows: summaries }]: readonly Result[]): strin
   });
 }
 
-/** Compares the libraries in the standard situation, and adds their stale reads among four processes. */
-export function librariesTable([standard, stale]: readonly Result[]): string {
-  return table(standard.rows, labelOf, {
-    ...ratioColumns,
-    ...loadsColumn,
-    'stale reads in four processes': ({ name }) => {
-      const { staleReads, reads } = stale.rows.find((one) => one.name === name) as Summary;
-      return `${whole(staleReads)} of ${whole(reads)}`;
-    },
-  });
-}
-
-/** Shows the default options in each situation, relative to node-redis. */
-export function situationsTable(results: readonly Result[]): string {
-  const head = ['requests/s', 'CPU time', 'loads'].flatMap((title) => [`${title}, on Nuthatch`, 'on Valkey']);
-  const body = results.map(({ label, rows: summaries }) => {
-    const named = (row: RowName): Summary => summaries.find(({ name }) => name === row) as Summary;
-    const ours = [named('default'), named('default-valkey')];
-    const theirLoads = named(REFERENCE).loadsPer1000;
-    return [
-      label,
-      ...ours.map(({ rateRatio }) => withSpread(rateRatio)),
-      ...ours.map(({ cpuRatio }) => withSpread(cpuRatio)),
-      ...ours.map(({ loadsPer1000 }) => loadsRatio(loadsPer1000, theirLoads)),
-    ];
-  });
-  return markdownTable(['', ...head], body);
-}
-
 /** Shows the situations in which a near cache could hurt. Each baseline is also compared directly with this checkout. */
 export function risksTable(results: readonly Result[]): string {
   const body = results.flatMap(({ situation, label, rows: summaries }) =>
@@ -92,21 +63,26 @@ export function risksTable(results: readonly Result[]): string {
   return markdownTable(['', '', ...head, 'stale reads'], body);
 }
 
-/** Shows the speed goals of the library. Each row of the benchmark is a column, and its cells are ratios to node-redis. */
+/** Compares the libraries in several situations. Each row of the benchmark is a column, and most cells are ratios to node-redis. */
 export function reachTable(results: readonly Result[]): string {
-  const body = results.flatMap(({ situation, label, rows: summaries }) => {
-    const cpuColumn: Columns = { 'CPU time per request': ratioColumns['CPU time per request'] };
-    const figures: Columns = {
-      ...(situation === 'paced' ? latencyColumns : situation === 'distant' ? ratioColumns : cpuColumn),
-      'stale reads': ({ staleReads, reads }) => `${whole(staleReads)} of ${whole(reads)}`,
-    };
-    return Object.entries(figures).map(([title, cell], i) => [
-      i === 0 ? label : '',
-      title,
+  const figures: Partial<Record<SituationName, Columns>> = {
+    distant: { ...ratioColumns, ...loadsColumn },
+    paced: latencyColumns,
+  };
+  const cpuColumn: Columns = { 'CPU time per request': ratioColumns['CPU time per request'] };
+  const body = results.flatMap(({ situation, label, rows: summaries }) =>
+    Object.entries(figures[situation] ?? cpuColumn).map(([title, cell]) => [
+      `${label}: ${title}`,
       ...summaries.map(cell),
-    ]);
-  });
-  return markdownTable(['', '', ...results[0].rows.map(({ name }) => name)], body);
+    ]),
+  );
+  const total = (i: number, field: 'staleReads' | 'reads'): string =>
+    whole(sum(results.map((result) => result.rows[i][field])));
+  const stale = results[0].rows.map((_, i) => `${total(i, 'staleReads')} of ${total(i, 'reads')}`);
+  return markdownTable(
+    ['', ...results[0].rows.map(labelOf)],
+    [...body, ['stale reads in all of these', ...stale]],
+  );
 }
 
 /** Shows everything that was measured in one situation. */
@@ -170,12 +146,6 @@ function table(summaries: readonly Summary[], title: (one: Summary) => string, c
 
 function withSpread({ min, median, max }: Spread): string {
   return min === max ? median.toFixed(2) : `${median.toFixed(2)} (${min.toFixed(2)}–${max.toFixed(2)})`;
-}
-
-/** There is no ratio if node-redis has loaded nothing, as happens without deletes or in a very short round. */
-function loadsRatio(ours: number, theirs: number): string {
-  if (theirs > 0) return (ours / theirs).toFixed(2);
-  return ours === 0 ? 'none' : `${ours.toFixed(1)} per 1,000 against none`;
 }
 
 function tenths(value: number): string {
