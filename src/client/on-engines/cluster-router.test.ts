@@ -15,7 +15,7 @@ import { jsonSerializer } from '../../engines/values/serializer.js';
 import { firstTopology, isRefusal, topologyDefaults } from '../../topology/index.js';
 import { KEY, lateOutcome, outcome, withCluster } from './cluster-stage.testkit.js';
 
-const HIT = array('hit', '"v"', 1_000, 0);
+const HIT = array('hit', '"v"', 1_000, 1);
 const hitAfter = (staleMs: number): string => array('hit', '"v"', 1_000, 0, staleMs);
 const DOWN = '-CLUSTERDOWN Hash slot not served\r\n';
 
@@ -37,6 +37,18 @@ test('a primary that does not answer costs half of the deadline, and then the re
     assert.ok(stage.told.includes('slow read'), 'the delay is reported, although the read has succeeded');
     const { unleasedHits, largestStaleMs } = engine.cluster.stats()!;
     assert.deepEqual({ unleasedHits, largestStaleMs }, { unleasedHits: 1, largestStaleMs: 0 });
+  });
+});
+
+test('if no primary answers, a replica gives no counter and no value of SET, because it may lack their last write', async () => {
+  await withCluster(async ({ p, r, read }) => {
+    p.answer = () => DOWN;
+    for (const answer of [array('hit', '7', 1_000, 1), array('hit', '"v"', 1_000, 0)]) {
+      r.answer = () => answer;
+      assert.equal((await outcome(read('look'))).error?.code, 'BEHIND');
+    }
+    r.answer = () => HIT;
+    assert.equal((await outcome(read('look'))).value?.value, 'v');
   });
 });
 

@@ -6,6 +6,7 @@
  *   a replica has a hit that may be behind           passes it on only if `reads` allows replicas
  *   a replica has no fresh value                     asks the primary for the load lease, and falls back to this answer
  *   a replica has no current value of a hot key      the same
+ *   a replica has a counter, or a value of SET       the same
  *   the primary answers without a write lease        asks again until it has one, or has a successor
  *   MOVED or ASK                                     asks the node that the reply names
  *   the nodes disagree about who owns the slot       asks the primary again after a pause
@@ -168,6 +169,7 @@ export class ClusterRead<R> implements ReadHandler<R> {
     // Only a node that has been promoted is sure that it has no fresh value. It can also grant the load lease.
     if (answer.status !== 'hit') return this.#ask(this.#node, leftMs(this.#endMs, this.#context.time), false);
     if (this.#isHotKey) return this.#handler.onAnswer(answer);
+    if (mayBePlainlyWritten(answer)) return this.#askPrimary(answer);
     // The replica has every acknowledged invalidation, but it will not report the next one to a near cache.
     this.#context.onUnleasedHit(0);
     return this.#handler.onAnswer(withStaleMs(answer, 0));
@@ -283,7 +285,7 @@ export class ClusterRead<R> implements ReadHandler<R> {
     const isChosen =
       context.readsReplicas && answer.node !== this.#askedPrimary && answer.status !== 'failed';
     if (!isChosen) {
-      const message = `The shard of slot ${this.#slot} has no reachable primary with a write lease, and the node that has answered may lack recent deletes. Reads bypass the cache until the shard has recovered.`;
+      const message = `The shard of slot ${this.#slot} has no reachable primary with a write lease, and the node that has answered may lack recent writes. Reads bypass the cache until the shard has recovered.`;
       return handleRead(Promise.reject(new ServerBehind(answer, message)), this.#handler);
     }
     if (answer.status !== 'hit')
@@ -301,6 +303,11 @@ export function wrapToken(granter: number, driverToken: string): string {
 export function unwrapToken(token: string): { readonly granter: number; readonly driverToken: string } {
   const colon = token.indexOf(':');
   return { granter: Number(token.slice(0, colon)), driverToken: token.slice(colon + 1) };
+}
+
+/** Counters and the values of SET change through plain writes, which a primary acknowledges before its replicas have them. */
+function mayBePlainlyWritten({ loadMs, value }: Answer): boolean {
+  return loadMs === 0 || Number.isInteger(value);
 }
 
 function isClusterDown(error: unknown): boolean {
