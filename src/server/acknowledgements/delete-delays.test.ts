@@ -113,7 +113,7 @@ describe('a client that delays deletes', { concurrent: true }, () => {
       await world.delay(slow, 400);
       await world.delay(slow, 200);
       assert.deepEqual(world.warnings, [
-        `Deletes are delayed by the client "a\\"},\\\\b" at ${slow.address}, which has taken more than 100 ms to drop a key from its near cache. In that process, do not block the event loop, call \`close()\` before exiting, or set \`near: false\`.`,
+        `Deletes are delayed by the client "a\\"},\\\\b" at ${slow.address}, which has taken more than 50 ms to drop a key from its near cache. In that process, do not block the event loop, call \`close()\` before exiting, or set \`near: false\`.`,
       ]);
       world.skip(MINUTE_MS);
       await world.delay(slow, 100);
@@ -130,6 +130,20 @@ describe('a client that delays deletes', { concurrent: true }, () => {
       world.skip(1000);
       assert.deepEqual(await world.info(), ['delete_delays:3']);
       assert.deepEqual(await world.metrics(), ['nuthatch_node_delete_delays_total 3']);
+    }));
+
+  test('is named if it freezes under a read lease of the default length', () =>
+    withWorld(async (world) => {
+      const [{ client }, writer] = [await world.holder('frozen'), await world.node.connect()];
+      await client.exchange('SET k 1', OK);
+      await client.ask('LEASE.PUSHES', '0', '100');
+      await client.exchange('GET k', '$1\r\n1\r\n');
+      world.run(50);
+      writer.send('DEL', 'k');
+      await eventually(() => world.node.inside.acks.held.isWaiting, 'the delete waits');
+      world.run(100);
+      await writer.expect(':1\r\n');
+      assert.match(world.warnings.join(), /the client "frozen"/);
     }));
 
   test('is named after its connection has closed', () =>
@@ -167,7 +181,7 @@ describe('a client that delays deletes', { concurrent: true }, () => {
         for (let i = 0; i < 10; i++) {
           writer.send('DEL', `${name}${i}`);
           await holder.receive(`${name}${i}`);
-          world.run(40);
+          world.run(20);
           await holder.confirm(Math.max(0, holder.pushes - behind));
         }
         await holder.confirm();
@@ -225,7 +239,7 @@ describe('a client is not blamed', { concurrent: true }, () => {
   test('for short waits, however many there are', () =>
     withWorld(async (world) => {
       const holder = await world.holder();
-      for (let i = 0; i < 5; i++) await world.delay(holder, 90);
+      for (let i = 0; i < 5; i++) await world.delay(holder, 40);
       assert.deepEqual(await world.info(), ['delete_delays:0']);
     }));
 

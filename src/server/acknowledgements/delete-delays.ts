@@ -10,6 +10,7 @@
  * Time for which the node itself is responsible is not held against a client. A disconnected client is not reported if
  * it delays only FLUSHALL, FLUSHDB or SWAPDB, because those wait for the end of its read lease, and not for a push.
  */
+import { DEFAULT_READ_LEASE_MS } from '../../base/index.js';
 import type { ReadLeases } from '../../cluster/index.js';
 import type { Clock, Log } from '../config/options.js';
 import { Hold, type Session } from '../connection/session.js';
@@ -21,8 +22,8 @@ export const DELETE_DELAY_REMEDY =
   'In that process, do not block the event loop, call `close()` before exiting, or set `near: false`';
 export const CLIENT_NAME_ADVICE = 'To name a client, set its option `connection.clientName`';
 
-/** A shorter wait is not a delay. A client that is merely busy confirms within a few milliseconds. */
-const MIN_DELAY_MS = 100;
+/** A busy client confirms within a few milliseconds. A frozen one has at least this much of its read lease left, because it renews at the half. */
+const MIN_DELAY_MS = DEFAULT_READ_LEASE_MS / 2;
 /** A longer time between two looks means that the node was paused, and could not have read a confirmation. */
 const MAX_STEP_MS = 25;
 /** A client is listed for this long after its last delay. */

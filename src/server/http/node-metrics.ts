@@ -175,7 +175,7 @@ export const statisticsMetrics: readonly Metric<CommandNode>[] = [
   ),
   counter(
     'nuthatch_node_delete_delays_total',
-    'Times that a client has kept deletes waiting for its near cache for more than 100 ms',
+    'Times that a client has kept deletes waiting for its near cache for more than 50 ms',
     ({ stats }) => stats.deleteDelays,
   ),
   counter(
