@@ -1,6 +1,9 @@
 /** The rules for the hits that the default near cache serves under a read lease. */
 import assert from 'node:assert/strict';
-import type { Cache } from '#layers/client';
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { test } from 'vitest';
+import { type Cache, createCache } from '#layers/client';
+import { collectGarbage } from '#src/server/collect-garbage.js';
 import { becomesTrue, eventually } from '../harness/eventually.js';
 import { describeOn, keep, outcomeOfGet, testRule } from './confirmed-hits.testkit.js';
 
@@ -54,6 +57,28 @@ describeOn(['nuthatch'], (port) => {
       },
     );
   }
+
+  test('a kept value does not keep the request that has loaded it in memory', async (t) => {
+    const cache = createCache({
+      url: `redis://127.0.0.1:${port()}`,
+      prefix: 'requests:',
+      near: { maxBytes: '1mb' },
+      deadline: '10s',
+    });
+    t.onTestFinished(() => cache.close());
+    await cache.ready();
+    const requests = new AsyncLocalStorage<object>();
+    const references: WeakRef<object>[] = [];
+    const serve = (id: number) => {
+      references.push(new WeakRef(requests.getStore() as object));
+      return cache.getOrLoad(`name:${id}`, () => 'Ada');
+    };
+    for (let id = 0; id < 100; id++) await requests.run({}, serve, id);
+    await cache.settled();
+    await collectGarbage();
+    assert.ok((cache.stats().near?.entries ?? 0) > 90);
+    assert.ok(references.filter((reference) => reference.deref() !== undefined).length < 10);
+  });
 
   const reloads = {
     set: (other: Cache) => other.set('k', 2, { tags: ['tag'] }),

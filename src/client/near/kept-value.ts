@@ -6,7 +6,7 @@
  *   { copy: false }   All readers share one frozen value, in a promise that is already resolved. A value that cannot be
  *                     frozen is still cloned.
  */
-import type { Serializer, UsedKey } from '../../engines/index.js';
+import { noScope, type Serializer, type UsedKey } from '../../engines/index.js';
 import { Freezer } from '../values/freezer.pure.js';
 import { classIdsIn } from '../values/marks.js';
 import type { ReadValue } from '../values/read-value.pure.js';
@@ -47,7 +47,8 @@ export class KeptValue {
     this.refreshes = facts.refreshes;
     this.#template = template;
     this.#value = value;
-    this.#promise = template === undefined ? Promise.resolve(value) : undefined;
+    this.#promise =
+      template === undefined ? noScope.runInAsyncScope(() => Promise.resolve(value)) : undefined;
   }
 
   forReader(): unknown {

@@ -88,10 +88,10 @@ const realNow: () => number = (Object.getPrototypeOf(realPerformance).now ?? rea
 const usualSetTimeout = unfaked(globalThis, 'setTimeout');
 
 /**
- * Timers run in this separate async context. A timer that ran in the context of a request would keep that request in
+ * Timers and lasting promises are created in this separate async context. In the context of a request, they would keep that request in
  * memory.
  */
-const noScope = new AsyncResource('nuthatch/client');
+export const noScope = new AsyncResource('nuthatch/client');
 
 class HostTimer implements Timer {
   #timeout: NodeJS.Timeout | undefined;
