@@ -27,6 +27,7 @@ import type { ClusterMember } from './cluster/cluster-member.js';
 import type { ShardStore } from './cluster/replication/shard-store.js';
 import { Gate } from './cluster/serving/gate.js';
 import { collectGarbage } from './collect-garbage.js';
+import { pushValue } from './commands/data/push-value.js';
 import { handlers } from './commands/handlers.js';
 import { AddressSpace } from './config/address-space.js';
 import { Config, trackingBudget } from './config/config.js';
@@ -93,7 +94,7 @@ export class NodeRuntime implements CommandNode {
   readonly deleteDelays = new DeleteDelays(this);
   readonly tracking: Tracking;
   readonly leases: Leases;
-  readonly nextValues = new NextValues();
+  readonly nextValues = new NextValues(pushValue);
   readonly keyspace: Keyspace;
   readonly hotKeys: HotKeys;
   readonly pubsub: PubSub;

@@ -10,7 +10,6 @@
  * An in-memory cache reports each change at once.
  */
 import type { Reply } from '../../resp/index.js';
-import type { HitAnswer } from '../drivers/answer.js';
 import type { ClientError } from '../errors/errors.js';
 
 /** The events of a connection that its stream needs. */
@@ -43,8 +42,6 @@ export interface ChangeSink {
   onInvalidated(key: string | undefined, node: number): void;
   /** Called before `onInvalidated`, while the process holds a read lease. Returns true if the node should push the key's next value. */
   awaitsNext(key: string): boolean;
-  /** Called with such a value. It counts as the answer to a read that was sent when `awaitsNext` was called. */
-  onNext(key: string, hit: HitAnswer): void;
   /** Called when a server will not report the next change of a key or a tag, although it may not have changed yet. */
   onUntracked(key: string): void;
   /** Called when invalidations from a node may have been lost. Its values must be dropped, and its read lease ends. */

@@ -21,10 +21,8 @@ import { ReadLease } from '../../base/index.js';
 import type { Reply } from '../../resp/index.js';
 import type { Connection } from '../connection/connection.js';
 import { skipBulk } from '../connection/string-decoders.js';
-import { hitAnswer } from '../drivers/answer.js';
 import { ClientError, ReplyFailure } from '../errors/errors.js';
 import { leaseClock, type TimeSource } from '../time/time-source.js';
-import type { Serializer } from '../values/serializer.js';
 import {
   type ChangeSink,
   type ChangeStream,
@@ -129,34 +127,6 @@ export class NuthatchStream implements ChangeStream, ConfirmProtocol {
     // The client's own deletes do not wait for it, so their acknowledgements can share a later write.
     this.#isAckAwaited ||= !isOwn;
     this.#planAck();
-  }
-
-  /** Handles a `value` push. A value that cannot be decoded is left to an ordinary read, which reports it. */
-  valuePushed([, key, data, ms, loadMs, tags]: readonly Reply<string>[], serializer: Serializer): void {
-    const node = this.#node;
-    if (!this.isTracking || typeof ms !== 'number' || typeof loadMs !== 'number' || !Array.isArray(tags))
-      return;
-    const text = typeof data === 'string' ? data : undefined;
-    let value: unknown;
-    try {
-      value = text === undefined ? undefined : serializer.decode(text);
-    } catch {
-      return;
-    }
-    const freshMs = ms < 0 ? Number.POSITIVE_INFINITY : ms;
-    const stamp = this.#sink.stamp(node);
-    const hit = hitAnswer(
-      value,
-      text?.length ?? 0,
-      freshMs,
-      loadMs,
-      stamp,
-      node,
-      undefined,
-      tags.map(String),
-      this.confirmer,
-    );
-    this.#sink.onNext(String(key), hit);
   }
 
   probe(_key: string, deadlineMs: number): Promise<boolean> {

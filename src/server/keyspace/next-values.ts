@@ -9,8 +9,6 @@
  */
 import { Block } from '../../base/index.js';
 import type { Request } from '../../resp/index.js';
-import { Access } from '../acl/user.js';
-import { isCollection, replyValue } from '../commands/data/values.js';
 import type { CommandSession } from '../dispatch/command-node.js';
 
 /** A key that nobody has loaded again within this time is too rarely read to be worth a push. */
@@ -18,9 +16,9 @@ const WAIT_MS = 1_000;
 /** With these limits, all requests together take at most about 4 MB. */
 const MAX_REQUESTS = 10_000;
 const MAX_KEY_BYTES = 256;
-/** A larger value would delay the client's other replies, although it may never be read. */
-const MAX_VALUE_BYTES = 64 * 1024;
-const PUSH_BYTES = 128;
+
+/** Pushes a key's value to a session. It returns false if there is no fresh value yet. */
+type PushValue = (session: CommandSession, key: Block, length: number) => boolean;
 
 interface Waiting {
   readonly sessions: Set<CommandSession>;
@@ -33,6 +31,11 @@ export class NextValues {
   #requests = 0;
   /** The keys that may have a value now. */
   #due: string[] = [];
+  readonly #push: PushValue;
+
+  constructor(push: PushValue) {
+    this.#push = push;
+  }
 
   get hasDue(): boolean {
     return this.#due.length > 0;
@@ -68,7 +71,7 @@ export class NextValues {
       if (sessions === undefined) continue;
       const name = Block.of(key);
       for (const session of sessions)
-        if (isAnswered(session, name, key.length) && sessions.delete(session)) this.#requests--;
+        if (this.#push(session, name, key.length) && sessions.delete(session)) this.#requests--;
       if (sessions.size === 0) this.#waiting.delete(key);
     }
   }
@@ -80,34 +83,4 @@ export class NextValues {
       this.#requests -= sessions.size;
     }
   }
-}
-
-/** Pushes the key's value if the session may have it. Returns false if there is no fresh value yet. */
-function isAnswered(session: CommandSession, key: Block, length: number): boolean {
-  const { node, user, db } = session;
-  const { store, tracking, leases } = node;
-  const found = leases.table.read(db, key, 0, length, undefined, false);
-  if (found.status !== 'hit') return false;
-  const mayHave =
-    tracking.mayKeep(session) &&
-    user.mayAccess(key, 0, length, Access.READ) &&
-    node.gate?.possibleStalenessMs(false) === undefined;
-  if (!mayHave || isCollection(session, found.ref) || store.valueLength(found.ref) > MAX_VALUE_BYTES)
-    return true;
-  const out = node.outbox.tryPush(session, PUSH_BYTES + length + store.valueLength(found.ref));
-  // The outbox may have closed other clients, which can change the store.
-  const { status, ref, ms } = leases.table.read(db, key, 0, length, undefined, false);
-  if (out === undefined || status !== 'hit') return true;
-  const tags = store.tagsOf(ref) ?? [];
-  out.push(6);
-  out.bulkText('value');
-  out.bulk(key, 0, length);
-  if (store.isAbsent(ref)) out.nil();
-  else replyValue(out, store, ref);
-  out.integer(Math.min(Math.ceil(ms), Number.MAX_SAFE_INTEGER));
-  out.integer(store.loadMs(ref));
-  out.array(tags.length);
-  for (const tag of tags) out.bulk(tag, 0, tag.bytes.length);
-  tracking.keepPushed(session, key, length);
-  return true;
 }
