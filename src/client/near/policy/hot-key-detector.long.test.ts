@@ -39,6 +39,12 @@ class World {
 
 const isHot = (keys: HotKeyDetector, name: string) => keys.all().some(({ key }) => key === name);
 
+test('the near hit that makes a key hot counts as a hit of a hot key', () => {
+  const { keys } = new World();
+  for (let i = 0; i < 100; i++) assert.equal(keys.readNear('k'), keys.has('k'));
+  assert.ok(keys.has('k'));
+});
+
 test('a key becomes hot after 32 to 50 reads, and cools down when the reads stop', () => {
   const key = fc.integer({ min: 0, max: 400 }).map((i) => `key:${i}`);
   const step = fc.oneof(

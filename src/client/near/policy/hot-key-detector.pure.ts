@@ -164,11 +164,11 @@ export class HotKeyDetector {
     if (hot !== undefined) hot.changes++;
   }
 
-  /** Counts a hit in the near cache. Returns true if the key was already hot. */
+  /** Counts a hit in the near cache. Returns true if the key is hot, or has just become hot. */
   readNear(key: string): boolean {
-    const hot = this.#hot.size === 0 ? undefined : this.#hot.get(key);
+    let hot = this.#hot.size === 0 ? undefined : this.#hot.get(key);
+    if (hot === undefined && --this.#readsToSample === 0 && this.#sample(key)) hot = this.#hot.get(key);
     if (hot !== undefined) hot.nearReads++;
-    else if (--this.#readsToSample === 0) this.#sample(key);
     return hot !== undefined;
   }
 

@@ -80,6 +80,8 @@ test('after a failover writes wait for replicas, of which clients may still read
     const epoch = 2;
     member.become('primary', epoch, twoShards({ epoch, primary: lifeOf(r), replicas: [inSync(p)] }, 2));
     member.confirm(0);
+    // By now, the write no longer has to wait for near caches.
+    nowMs = 200;
     const client = await connect();
     client.send('SET', 'bar', 'v');
     await eventually(() => inside.acks.held.isWaiting, 'the reply is held');

@@ -86,10 +86,12 @@ test('a request for an arriving slot is redirected if the move has failed', asyn
   assert.equal(await client.replies(), moved(FOO_SLOT, q.port));
 });
 
-test('a primary that has gained slots acknowledges no delete until the read leases of the source have expired', async () => {
+test('a primary that has gained slots acknowledges no write until the read leases of the source have expired', async () => {
   const { member, time, client } = primary();
   member.become('primary', 1, ownsUpTo(FOO_SLOT, 1));
-  assert.equal(client.send('SET foo w'), OK);
+  assert.equal(client.send('SET foo w'), '');
+  time.ms += READ_LEASE_GRACE_MS / 2;
+  assert.equal(await client.replies(), OK);
   assert.equal(client.send('DEL foo'), '');
   time.ms += READ_LEASE_GRACE_MS;
   assert.equal(await client.replies(), ':1\r\n');
