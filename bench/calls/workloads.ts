@@ -1,7 +1,7 @@
 /** The workloads of `npm run bench -- calls`. Each is written once for Nuthatch, and once by hand for node-redis. */
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
-import { type Cache, createCache } from 'nuthatch';
+import { Cache, createCache } from 'nuthatch';
 import type * as keyvAdapter from '#src/adapters/keyv/index.js';
 import type * as nestAdapter from '#src/adapters/nestjs/index.js';
 import { frameworks } from '#test/harness/framework-project.js';
@@ -118,15 +118,14 @@ class Products {
   }
 }
 
-async function startNest(url: string): Promise<{ products: Products; manager: nestAdapter.CacheManager }> {
+async function startNest(url: string): Promise<{ get<T>(token: unknown): T }> {
   const { NestFactory } = requireFramework('@nestjs/core');
   const find = Object.getOwnPropertyDescriptor(Products.prototype, 'find') as PropertyDescriptor;
   Cached({ key: keyOf })(Products.prototype, 'find', find);
   Object.defineProperty(Products.prototype, 'find', find);
   const imports = [NuthatchModule.forRoot({ url, ...TTL })];
   const root = { module: class Root {}, imports, providers: [Products] };
-  const app = await NestFactory.createApplicationContext(root, { logger: false });
-  return { products: app.get(Products), manager: app.get(CACHE_MANAGER) };
+  return NestFactory.createApplicationContext(root, { logger: false });
 }
 
 const table = {
@@ -214,7 +213,7 @@ const table = {
     ...plain("NestJS, the cache manager's `wrap`"),
     framework: '@nestjs/core',
     async nuthatch(url) {
-      const { manager } = await startNest(url);
+      const manager = (await startNest(url)).get<nestAdapter.CacheManager>(CACHE_MANAGER);
       return { read: (id) => manager.wrap(keyOf(id), load), invalidate: (id) => manager.del(keyOf(id)) };
     },
   },
@@ -222,8 +221,9 @@ const table = {
     ...plain('NestJS, `@Cached`'),
     framework: '@nestjs/core',
     async nuthatch(url) {
-      const { products, manager } = await startNest(url);
-      return { read: (id) => products.find(id), invalidate: (id) => manager.del(keyOf(id)) };
+      const app = await startNest(url);
+      const [products, cache] = [app.get<Products>(Products), app.get<Cache>(Cache)];
+      return { read: (id) => products.find(id), invalidate: (id) => cache.delete(keyOf(id)) };
     },
   },
   misses: { ...plain('every read follows a delete'), invalidateEvery: 1, ids: 500 },
