@@ -4,8 +4,8 @@
  *
  *   kind of write   waits for the in-sync replicas                   waits for near caches
  *   invalidation    always                                           all that may hold the key
- *   lock            always                                           all with default options, and known ones
- *   plain           with `ackWrites: 'replica'`, or for hot keys     all with default options, and known ones
+ *   lock            always                                           the same, but only briefly for unknown ones
+ *   plain           with `ackWrites: 'replica'`, or for hot keys     the same, but only briefly for unknown ones
  *   fill            never                                            none
  *
  * After an invalidation has been acknowledged, the old value must not be read anywhere, even after a failover. A plain

@@ -7,7 +7,7 @@ import type { HitAnswer, TimeSource } from '../../engines/index.js';
 import { mayCallApplication, readAnswer, type ValueCodec } from '../values/stored-value.js';
 import type { EntryOptions, LocalState } from './local-state.js';
 
-/** The node forgets a request after a second, without saying so. */
+/** The node does not report a request that it has dropped, so the oldest entries make room for new ones. */
 const MAX_AWAITED = 1_000;
 
 export class PushedValues {

@@ -60,7 +60,7 @@ export class NuthatchStream implements ChangeStream, ConfirmProtocol {
   #ownName: string | undefined;
   /** True if another client may be waiting for the planned acknowledgement. */
   #isAckAwaited = false;
-  /** The keys whose next values that acknowledgement asks for. */
+  /** The keys whose next values will be requested together with that acknowledgement. */
   readonly #awaited: string[] = [];
 
   constructor(parts: StreamParts) {

@@ -7,7 +7,7 @@
  *
  * 1. When a replica rejects a command, the connection reconnects and so repeats the DNS lookup.
  * 2. If the connection reaches a primary, all other connections reconnect too. Without this step, connections that send
- *    only reads would never notice the failover. They also follow a connection that a read has moved.
+ *    only reads would never notice the failover. They also reconnect if the checks in routing/behind/ have moved a connection.
  * 3. If the connection reaches a replica again, it stays connected to that replica. Further
  *    rejections are ignored for a period that doubles each time.
  *

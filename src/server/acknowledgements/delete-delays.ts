@@ -22,7 +22,7 @@ export const DELETE_DELAY_REMEDY =
   'In that process, do not block the event loop, call `close()` before exiting, or set `near: false`';
 export const CLIENT_NAME_ADVICE = 'To name a client, set its option `connection.clientName`';
 
-/** A busy client confirms within a few milliseconds. A frozen one has at least this much of its read lease left, because it renews at the half. */
+/** A busy client confirms within a few milliseconds. A read lease is renewed halfway through, so a client that freezes has about this much left. */
 const MIN_DELAY_MS = DEFAULT_READ_LEASE_MS / 2;
 /** A longer time between two looks means that the node was paused, and could not have read a confirmation. */
 const MAX_STEP_MS = 25;
