@@ -18,7 +18,7 @@ testRule(
   'a plain write waits for default near caches, and for the replicas only if a key is hot',
   () => {
     assert.deepEqual(replyWaitRule.waitsFor('plain', 'primary'), {
-      replicas: 'for-hot-keys',
+      replicas: 'if-readable',
       nearCaches: 'default',
     });
   },

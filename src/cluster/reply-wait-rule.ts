@@ -5,7 +5,7 @@
  *   kind of write   waits for the in-sync replicas                   waits for near caches
  *   invalidation    always                                           all that may hold the key
  *   lock            always                                           the same, but only briefly for unknown ones
- *   plain           with `ackWrites: 'replica'`, or for hot keys     the same, but only briefly for unknown ones
+ *   plain           with `ackWrites: 'replica'`, or if readable      the same, but only briefly for unknown ones
  *   fill            never                                            none
  *
  * After an invalidation has been acknowledged, the old value must not be read anywhere, even after a failover. A plain
@@ -27,10 +27,10 @@ export type WriteKind = 'invalidation' | 'fill' | 'lock' | 'plain';
 /** Who must confirm a write before its reply is sent. */
 export interface ReplyWaits {
   /**
-   * When the reply waits for the in-sync replicas. `for-hot-keys` means only if clients may read one of the keys from
-   * replicas (see shard/replicated-hot-keys.ts). The caller looks that up, because the lookup has to decode the keys.
+   * When the reply waits for the in-sync replicas. `if-readable` means only if clients may read the previous value from replicas. They do so
+   * for a hot key (see shard/replicated-hot-keys.ts), and for a value of the library when the primary does not answer. The caller looks that up.
    */
-  readonly replicas: 'always' | 'for-hot-keys' | 'never';
+  readonly replicas: 'always' | 'if-readable' | 'never';
   /**
    * Which near caches must have dropped the keys, besides those that have read them from this node. Any near cache may hold a read
    * lease from the previous primary or process. This node does not know what those hold, so the reply waits until their read leases
@@ -42,7 +42,7 @@ export interface ReplyWaits {
 
 const INVALIDATION: ReplyWaits = Object.freeze({ replicas: 'always', nearCaches: 'all' });
 const REPLICATED_WRITE: ReplyWaits = Object.freeze({ replicas: 'always', nearCaches: 'default' });
-const PLAIN_WRITE: ReplyWaits = Object.freeze({ replicas: 'for-hot-keys', nearCaches: 'default' });
+const PLAIN_WRITE: ReplyWaits = Object.freeze({ replicas: 'if-readable', nearCaches: 'default' });
 const FILL: ReplyWaits = Object.freeze({ replicas: 'never', nearCaches: 'none' });
 
 /** This class has no state. The rule is a method so that the mutants in test/sim/mutants can override it. */

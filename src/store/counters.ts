@@ -61,7 +61,6 @@ export function incrementCounter(
   const resized = store.valueLength(ref) === text.length ? ref : store.resizeValue(ref, text.length);
   if (resized === 0) return 'too large';
   store.writeValue(resized, 0, digits, 0, text.length);
-  if (isConverted) store.clearLoadMs(resized);
   if (expiry !== 0 && store.expiry(resized) === 0) store.setExpiry(resized, expiry);
   return sum;
 }

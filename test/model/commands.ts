@@ -7,7 +7,7 @@ import { type EvictionPolicy, evictionPolicies } from '#layers/store';
 import { nameOf } from '#src/client/keys/key-names.js';
 import { succeeds } from '../harness/eventually.js';
 import { awaitedCommand, type Command, command } from './command-base.js';
-import { keepValue, writeDuringHit } from './kept-command.js';
+import { keepValue, replaceBusyValues, writeDuringHit } from './kept-command.js';
 import * as model from './key-model.js';
 import { KEYS, SHORT_TTL_MS, TAGS } from './options.js';
 import { overtakeLoad } from './overtaken-command.js';
@@ -202,6 +202,7 @@ const anyCommand: fc.Arbitrary<Command> = fc.oneof(
   { arbitrary: readWithSchema, weight: 16 },
   { arbitrary: readOften, weight: 5 },
   { arbitrary: keepValue, weight: 10 },
+  { arbitrary: replaceBusyValues, weight: 4 },
   { arbitrary: flushScripts, weight: 10 },
   { arbitrary: deleteByScript, weight: 4 },
   { arbitrary: storeCollection, weight: 3 },
@@ -234,6 +235,7 @@ const commandOfMisses: fc.Arbitrary<Command> = fc.oneof(
 const commandOfHits: fc.Arbitrary<Command> = fc.oneof(
   { arbitrary: anyCommand, weight: 8 },
   { arbitrary: keepValue, weight: 3 },
+  { arbitrary: replaceBusyValues, weight: 1 },
   { arbitrary: writeDuringHit, weight: 1 },
   { arbitrary: fc.oneof(readCommands.get, readCommands.getMany, readCommands.has, getOrTicket), weight: 5 },
   { arbitrary: fc.oneof(readCommands.getOrLoad, readCommands.getOrLoadMany), weight: 4 },

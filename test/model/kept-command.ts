@@ -5,10 +5,10 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { command, keyIn } from './command-base.js';
-import { CACHES, key, type Storing, storing } from './options.js';
+import { CACHES, key, keys, type Storing, storing } from './options.js';
 import { get } from './read-commands.js';
 import type { View, World } from './world.js';
-import { invalidate, set } from './write-commands.js';
+import { invalidate, set, setMany } from './write-commands.js';
 
 /** The probe of a connection takes up to two reads. The next one keeps the value, and the last one is a hit. */
 const READS = 4;
@@ -21,6 +21,20 @@ export const keepValue = command('set and read repeatedly', { key, storing }, as
   const views = CACHES.map((cache) => world.view(cache, drawn.depth, [drawn.key]));
   const keeping = views.filter(({ setup }) => setup.near === 'default');
   await Promise.all(keeping.map((view) => readRepeatedly(world, view, drawn.key)));
+});
+
+/** A Nuthatch node pushes the new values to the caches that were reading the previous ones. Later commands then find those. */
+export const replaceBusyValues = command('replace busy values', { keys, storing }, async (world, drawn) => {
+  const readEverywhere = () =>
+    Promise.all(
+      CACHES.flatMap((cache) =>
+        drawn.keys.map((key) => readRepeatedly(world, world.view(cache, drawn.depth, drawn.keys), key)),
+      ),
+    );
+  await setMany(world, { ...drawn, storing: PLAIN });
+  await readEverywhere();
+  await setMany(world, drawn);
+  await readEverywhere();
 });
 
 /** A hit that waits for its confirmation must not see a write that the same cache makes after it. */

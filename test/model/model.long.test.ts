@@ -1,6 +1,7 @@
 /** The model test (model/model-test.ts) on all engines to which a cache connects by itself. */
 
 import assert from 'node:assert/strict';
+import { PushedValues } from '#src/client/load/pushed-values.js';
 import { override } from '#src/client/mutant.testkit.js';
 import { PlainLeases } from '#src/engines/drivers/redis/plain-leases.js';
 import { installed, missingRedis } from '../harness/servers.js';
@@ -12,9 +13,9 @@ import { testModel } from './model-test.js';
 const RUNS = sized({ usual: 12, full: 300 });
 
 testModel('memory', memoryEngine, RUNS);
-testModel('a node', nodeEngine, RUNS);
+testModel('a node', async () => withPushedValues(await nodeEngine()), RUNS);
 testModel('two independent nodes', () => nodeEngine(2), RUNS / 2);
-testModel('a cluster of three shards', clusterEngine, RUNS);
+testModel('a cluster of three shards', async () => withPushedValues(await clusterEngine()), RUNS);
 testModel('a node that refuses writes', nodeEngine, sized({ usual: 4, full: 40 }), false, {
   mixes,
   seedOffset: 1,
@@ -30,6 +31,27 @@ testModel(
 );
 // Valkey is tested only where it is installed.
 if (installed('valkey-server')) testModel('Valkey', valkeyEngine, RUNS / 2);
+
+/** Checks that the sequences have covered pushed values. */
+function withPushedValues(engine: ModelEngine): ModelEngine {
+  let pushes = 0;
+  const stopCounting = override(
+    PushedValues,
+    'onNext',
+    (onNext) =>
+      function (this: PushedValues, ...pushed) {
+        pushes++;
+        onNext.apply(this, pushed);
+      },
+  )();
+  const stop = async (): Promise<void> => {
+    stopCounting();
+    await engine.stop();
+    console.log(`${pushes} pushed values`);
+    assert.ok(pushes > 0, 'some values were pushed');
+  };
+  return { ...engine, stop };
+}
 
 /** Redis 7.0 needs a script for every fill, so only this engine covers the fills with `SET IFEQ`. */
 async function valkeyEngine(): Promise<ModelEngine> {

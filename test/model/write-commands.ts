@@ -48,16 +48,7 @@ export const writeCommands = {
     ),
   ),
 
-  setMany: command('setMany', { keys, storing }, async (world, { cache, depth, keys, storing }) => {
-    const view = world.view(cache, depth, keys);
-    const values = new Map(keys.map((key) => [key, world.newValue(storing)]));
-    const entries = new Map([...values].map(([key, { real }]) => [keyIn(view, key), real]));
-    const { call, error } = await world.call(view, keys, () =>
-      view.cache.setMany(entries, optionsOf(storing)),
-    );
-    for (const [key, { value }] of values)
-      recordSet(world, view, call, key, value, storing, errorOf(error, keyIn(view, key)));
-  }),
+  setMany: command('setMany', { keys, storing }, setMany),
 
   delete: command('delete', { key }, (world, drawn) => invalidate(world, drawn, 'delete')),
   expire: command('expire', { key }, (world, drawn) => invalidate(world, drawn, 'expire')),
@@ -274,6 +265,18 @@ function racesWithTags(
       ...states.flatMap(model.either(model.invalidates('delete'), model.invalidates('expire'))),
     ];
   };
+}
+
+export async function setMany(
+  world: World,
+  { cache, depth, keys, storing }: Caller & { keys: readonly string[]; storing: Storing },
+): Promise<void> {
+  const view = world.view(cache, depth, keys);
+  const values = new Map(keys.map((key) => [key, world.newValue(storing)]));
+  const entries = new Map([...values].map(([key, { real }]) => [keyIn(view, key), real]));
+  const { call, error } = await world.call(view, keys, () => view.cache.setMany(entries, optionsOf(storing)));
+  for (const [key, { value }] of values)
+    recordSet(world, view, call, key, value, storing, errorOf(error, keyIn(view, key)));
 }
 
 export async function invalidate(world: World, drawn: Caller & { key: string }, kind: Kind): Promise<void> {

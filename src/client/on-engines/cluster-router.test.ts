@@ -43,10 +43,8 @@ test('a primary that does not answer costs half of the deadline, and then the re
 test('if no primary answers, a replica gives no counter and no value of SET, because it may lack their last write', async () => {
   await withCluster(async ({ p, r, read }) => {
     p.answer = () => DOWN;
-    for (const answer of [array('hit', '7', 1_000, 1), array('hit', '"v"', 1_000, 0)]) {
-      r.answer = () => answer;
-      assert.equal((await outcome(read('look'))).error?.code, 'BEHIND');
-    }
+    r.answer = () => array('hit', '7', 1_000, 0);
+    assert.equal((await outcome(read('look'))).error?.code, 'BEHIND');
     r.answer = () => HIT;
     assert.equal((await outcome(read('look'))).value?.value, 'v');
   });

@@ -11,6 +11,7 @@
  */
 import { type ReadLeases, replyWaitRule, type WriteKind } from '../../cluster/index.js';
 import { CommandKeys, type Request } from '../../resp/index.js';
+import type { Store } from '../../store/index.js';
 import type { ClusterMember } from '../cluster/cluster-member.js';
 import type { CopyReads } from '../cluster/serving/hot-key-replica-reads.js';
 import { type CommandTraits, Trait } from '../command-facts/command-traits.js';
@@ -34,6 +35,7 @@ const changesTags: ReadonlySet<string> = new Set(['lease.deltag', 'lease.expiret
 
 export interface AcknowledgementsNode extends HeldRepliesNode {
   readonly config: Pick<Config, 'ackWrites'>;
+  readonly store: Pick<Store, 'loadedValueWrites'>;
   readonly readLeases: ReadLeases;
   readonly deleteDelays: Pick<DeleteDelays, 'look'>;
   readonly leases: Pick<Leases, 'table'>;
@@ -71,6 +73,10 @@ export class Acknowledgements {
   readonly #member: ClusterMember | undefined;
   readonly #keys = new CommandKeys();
   #inExec = noWaits();
+  /** The store's count of that name after the previous write. */
+  #loadedValueWrites = 0;
+  /** The replication offset of the last plain write that has changed a value of the library. */
+  #overwriteOffset = NO_REPLICA;
   #isDue = false;
   #timer: NodeJS.Timeout | undefined;
 
@@ -89,6 +95,8 @@ export class Acknowledgements {
     this.#node.readLeases.begin(nowMs);
     this.#node.leases.table.barriers.takeOver(nowMs);
     this.#node.modes |= NodeMode.HOLDS_REPLIES;
+    this.#loadedValueWrites = this.#node.store.loadedValueWrites;
+    this.#overwriteOffset = Math.min(this.#overwriteOffset, this.#member?.offset ?? NO_REPLICA);
   }
 
   /** True if a near cache has confirmed something since the last `release`, so that a held reply may be ready. */
@@ -122,16 +130,31 @@ export class Acknowledgements {
     // The time of the last tick is precise enough here, and saves reading the clock.
     const mayBeNear = readLeases.mustWait(tickMs);
     if ((!mayBeNear && this.#member === undefined) || !changesData(command, request)) return;
-    const { config, gate } = this.#node;
+    const { config, store } = this.#node;
     const { replicas, nearCaches } = replyWaitRule.waitsFor(kindOf(command, request), config.ackWrites);
     const waitsForReplicas =
-      replicas === 'always' ||
-      (replicas === 'for-hot-keys' && gate?.copyReads.mustWait(command, request) === true);
+      replicas === 'if-readable' ? this.#isReadable(command, request) : replicas === 'always';
+    this.#loadedValueWrites = store.loadedValueWrites;
     const waits = (waitsForReplicas ? Wait.REPLICAS : 0) | (nearCaches === 'all' ? Wait.ALL_NEAR_CACHES : 0);
     const keys = mayBeNear && nearCaches !== 'none' ? this.#keysOf(command, request) : NO_KEYS;
     if (session.inExec) this.#add(waits, keys);
     // A single command that fails has written nothing.
     else if (session.out.block.bytes[from] !== MINUS) this.#mark(session, from, waits, keys);
+  }
+
+  /** Returns true if clients may read a value from a replica although this plain write has replaced it. */
+  #isReadable(command: CommandTraits, request: Request): boolean {
+    const { store, gate } = this.#node;
+    const member = this.#member;
+    if (member === undefined) return false;
+    const isOverwrite = store.loadedValueWrites !== this.#loadedValueWrites;
+    if (isOverwrite) this.#overwriteOffset = member.offset;
+    // A second INCR finds a plain value, but the replicas have the loaded one until they have confirmed the first INCR.
+    return (
+      isOverwrite ||
+      member.confirmed < this.#overwriteOffset ||
+      gate?.copyReads.mustWait(command, request) === true
+    );
   }
 
   /** Called before a script that is not declared read-only. */

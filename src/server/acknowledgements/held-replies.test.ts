@@ -124,6 +124,34 @@ describe('replies to deletes', () => {
     });
   });
 
+  const overwrites = [
+    'SET bar 2',
+    'SET bar 2 KEEPTTL',
+    'MSET {bar}1 2 bar 2',
+    'INCR bar',
+    'APPEND bar 2',
+    'SETBIT bar 1 1',
+    'COPY {bar}1 bar REPLACE',
+    'LEASE.INCR bar 1',
+  ];
+  for (const overwrite of overwrites) {
+    test(`the reply to ${overwrite} waits if it changes a loaded value, which replicas may serve`, async () => {
+      await withReplica(async (node) => {
+        const [one, other] = [await node.connect(), await node.connect()];
+        const [, token] = (await one.ask('LEASE.GET', 'bar')) as string[];
+        await one.exchange(`LEASE.FILL bar ${token} 1 LOAD 5 FRESH 60000`, ':1\r\n');
+        await one.exchange('SET {bar}1 1', OK);
+        await pipeline(node, one, overwrite);
+        await pipeline(node, other, 'SET bar 3 KEEPTTL');
+        assert.equal(node.inside.gate?.held.sessionCount, 2, 'the next write of the key waits too');
+        node.member.confirm(node.member.offset);
+        await one.reply();
+        await other.expect(OK);
+        await one.exchange('INCR bar', ':4\r\n');
+      });
+    });
+  }
+
   test('ack-writes replica: replies to all writes wait, except to fills', async () => {
     await withReplica(async (node) => {
       const client = await node.connect();

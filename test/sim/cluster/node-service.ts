@@ -461,7 +461,7 @@ export class NodeService {
   /** It makes no difference whether a delete found its key. Only a mutant looks at `_findsNothing`. */
   protected waitsForReplicas(replicas: ReplyWaits['replicas'], key: string, _findsNothing: boolean): boolean {
     return (
-      replicas === 'always' || (replicas === 'for-hot-keys' && this.#hotKeys?.shared.mustWait(key) === true)
+      replicas === 'always' || (replicas === 'if-readable' && this.#hotKeys?.shared.mustWait(key) === true)
     );
   }
 

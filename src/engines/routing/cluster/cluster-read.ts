@@ -169,7 +169,8 @@ export class ClusterRead<R> implements ReadHandler<R> {
     // Only a node that has been promoted is sure that it has no fresh value. It can also grant the load lease.
     if (answer.status !== 'hit') return this.#ask(this.#node, leftMs(this.#endMs, this.#context.time), false);
     if (this.#isHotKey) return this.#handler.onAnswer(answer);
-    if (mayBePlainlyWritten(answer)) return this.#askPrimary(answer);
+    // A plain write waits for the replicas only if it changes a value with a load time.
+    if (answer.loadMs === 0) return this.#askPrimary(answer);
     // The replica has every acknowledged invalidation, but it will not report the next one to a near cache.
     this.#context.onUnleasedHit(0);
     return this.#handler.onAnswer(withStaleMs(answer, 0));
@@ -303,11 +304,6 @@ export function wrapToken(granter: number, driverToken: string): string {
 export function unwrapToken(token: string): { readonly granter: number; readonly driverToken: string } {
   const colon = token.indexOf(':');
   return { granter: Number(token.slice(0, colon)), driverToken: token.slice(colon + 1) };
-}
-
-/** Counters and the values of SET change through plain writes, which a primary acknowledges before its replicas have them. */
-function mayBePlainlyWritten({ loadMs, value }: Answer): boolean {
-  return loadMs === 0 || Number.isInteger(value);
 }
 
 function isClusterDown(error: unknown): boolean {

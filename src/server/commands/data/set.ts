@@ -225,7 +225,7 @@ function putInPlaceOf(session: CommandSession, request: Request, ref: Ref): bool
   if (freshUntil === 0 && tags === undefined) return putValue(session, request, 1, 2, expiry);
   const { block, starts, lengths } = request;
   const value = { value: block, at: starts[2], length: lengths[2], isAbsent: false };
-  const entry = { ...value, expiry, freshUntil, loadMs: store.loadMs(ref), tags };
+  const entry = { ...value, expiry, freshUntil, loadMs: 0, tags };
   if (store.setLoaded(session.db, block, starts[1], lengths[1], entry) === 0) return false;
   changed(session, request, 1);
   notify(session, request, 1, 'set');
