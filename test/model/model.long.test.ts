@@ -47,7 +47,6 @@ function withPushedValues(engine: ModelEngine): ModelEngine {
   const stop = async (): Promise<void> => {
     stopCounting();
     await engine.stop();
-    console.log(`${pushes} pushed values`);
     assert.ok(pushes > 0, 'some values were pushed');
   };
   return { ...engine, stop };

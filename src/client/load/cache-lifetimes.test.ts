@@ -48,6 +48,27 @@ test('a TTL of 0 or less also prevents caching as a call option, in `notFound` a
   assert.equal(await read(world, cache.get('stale')), undefined, 'the stale value is removed too');
 });
 
+test('a loader may destructure `notFound` from its context', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache();
+  await read(
+    world,
+    cache.getOrLoad('one', ({ notFound }) => notFound()),
+  );
+  await read(
+    world,
+    cache.getOrLoadMany(['many'], (_keys, { notFound }) => notFound() ?? new Map()),
+  );
+  for (const key of ['one', 'many'])
+    assert.equal(
+      await read(
+        world,
+        cache.getOrLoad(key, () => 'loaded again'),
+      ),
+      undefined,
+    );
+});
+
 test('with a ttl of 0 and staleIfError, every read loads, and falls back to the last value', async () => {
   const [zero, grace] = [{ ttl: 0 }, { staleIfError: '1h' }] as const;
   for (const [ofCache, ofCall] of [

@@ -243,9 +243,11 @@ class ManyContext implements LoadManyContext {
     for (const [tags, length] of this.#returnedTags) if (tags.length > length) this.tags = tags.slice(length);
   }
 
-  notFound(options?: { readonly ttl?: Duration }): undefined {
-    this.isNothingFound = true;
-    for (const context of this.#contexts.values()) context.notFound(options);
+  get notFound(): LoadContext['notFound'] {
+    return (options) => {
+      this.isNothingFound = true;
+      for (const context of this.#contexts.values()) context.notFound(options);
+    };
   }
 
   for(key: Key): LoadContext {

@@ -73,10 +73,12 @@ export class Context<T = unknown> implements LoadContext<T> {
     return this.#controller.signal;
   }
 
-  notFound(options: { readonly ttl?: Duration } = {}): undefined {
-    this.#isAbsent = true;
-    this.#absentTtl = options.ttl;
-    return undefined;
+  /** This is a getter so that a loader can destructure its context. */
+  get notFound(): LoadContext['notFound'] {
+    return (options) => {
+      this.#isAbsent = true;
+      this.#absentTtl = options?.ttl;
+    };
   }
 
   abort(reason: unknown): void {

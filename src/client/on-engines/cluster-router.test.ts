@@ -9,7 +9,13 @@ import { recordingListener } from '../../engines/drivers/recording-listener.test
 import { type ClientError, ReplyFailure } from '../../engines/errors/errors.js';
 import { MAX_REDIRECTIONS } from '../../engines/routing/cluster/cluster-read.js';
 import { ClusterRouter } from '../../engines/routing/cluster/cluster-router.js';
-import { array, FakeCluster, page, withPrimary } from '../../engines/routing/cluster/fake-cluster.testkit.js';
+import {
+  array,
+  FakeCluster,
+  learn,
+  page,
+  withPrimary,
+} from '../../engines/routing/cluster/fake-cluster.testkit.js';
 import { nuthatchClusterKind } from '../../engines/routing/cluster/nuthatch-cluster.js';
 import { jsonSerializer } from '../../engines/values/serializer.js';
 import { firstTopology, isRefusal, topologyDefaults } from '../../topology/index.js';
@@ -326,6 +332,21 @@ test('a new cluster at the same addresses is accepted when no node of the former
     cluster.agree({ ...cluster.first('other'), version: 5 });
     await stage.passes(() => engine.cluster.stats()?.clusterId === 'other', 'it is followed');
     assert.equal(engine.cluster.stats()?.version, 5);
+  });
+});
+
+test('a write to a node that leaves the topology fails like one whose connection is lost', async () => {
+  await withCluster(async (stage) => {
+    const { cluster, engine, p, r } = stage;
+    p.hangs = true;
+    const removed = engine.remove(KEY, 60_000);
+    await eventually(() => p.asked.length > 0, 'the node has the command');
+    const next = withPrimary(cluster.first(), 1);
+    const nodes = next.nodes.map((node) => (node.port === p.port ? { ...node, port: 1 } : node));
+    learn({ ...next, nodes }, r);
+    const { error } = await lateOutcome(stage, removed);
+    assert.deepEqual([error?.code, error?.mayHaveRun], ['CONNECTION_LOST', true]);
+    assert.match(String(error?.message), /left the cluster/);
   });
 });
 
