@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { root } from './setup.mjs';
 
-const ALLOWED = 108;
+const ALLOWED = 107;
 const RULE = 'complexity/noExcessiveCognitiveComplexity';
 
 /** Returns a message if the tree under `directory` does not have exactly the `allowed` number of complex functions. */
