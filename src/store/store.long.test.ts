@@ -260,6 +260,7 @@ class World {
         else {
           entry.value = before.slice(0, op.length).padEnd(op.length, '\0');
           entry.isAbsent = false;
+          entry.load = 0;
         }
         return;
       }
@@ -271,6 +272,7 @@ class World {
         entry.value =
           entry.value.slice(0, at) + byteString(bytes, 0, length) + entry.value.slice(at + length);
         entry.isAbsent = false;
+        entry.load = 0;
         this.toFront(name, entry);
         return;
       }
