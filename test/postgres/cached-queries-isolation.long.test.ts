@@ -8,6 +8,7 @@ import { createClient } from 'redis';
 import { afterAll, beforeAll, describe, test, vi } from 'vitest';
 import { createCache } from '#layers/client';
 import { Secret } from '#src/postgres/catalog/sealing.js';
+import { type Announcement, SharedKeys } from '#src/postgres/coordination/shared-keys.js';
 import { followPostgres } from '#src/postgres/index.js';
 import { CatalogKeeper } from '#src/postgres/log/catalog-keeper.js';
 import { setTrackerWait } from '#src/postgres/pools/mutants.testkit.js';
@@ -55,6 +56,19 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
       // Nothing is cached once they have found each other, so that must not happen before both have had a hit.
       using hasRival = vi.spyOn(CatalogKeeper.prototype, 'hasRival').mockReturnValue(false);
       using isContradicted = vi.spyOn(CatalogKeeper.prototype, 'isContradicted').mockReturnValue(false);
+      // A process stores nothing while the other's announcement stands. Both renew it at the same interval, so that can be almost always.
+      const { announce, announcement } = SharedKeys.prototype;
+      const own = new Map<SharedKeys, Announcement>();
+      using announces = vi.spyOn(SharedKeys.prototype, 'announce');
+      announces.mockImplementation(function (this: SharedKeys, announced) {
+        own.set(this, announced);
+        return announce.call(this, announced);
+      });
+      using seesOwn = vi.spyOn(SharedKeys.prototype, 'announcement');
+      seesOwn.mockImplementation(async function (this: SharedKeys) {
+        const announced = await announcement.call(this);
+        return own.get(this) ?? announced;
+      });
       // A process keeps its secret when it moves to another database, so two of those can have the same one.
       const { boxFor } = Secret.prototype;
       using sameSecret = vi.spyOn(Secret.prototype, 'boxFor');
@@ -62,6 +76,7 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
       const rival = s.shop.follow({ url: other.url(), channel: false });
       const pool = s.poolOf(rival, { connectionString: other.url('shop') });
       await rival.ready();
+      await eventually(() => own.size === 2, 'both have announced their catalog');
       const readBoth = async () => {
         const reads = [await s.run(s.pool, FIRST_USER), await s.run(pool, FIRST_USER)];
         assert.deepEqual(
@@ -73,6 +88,7 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
       await eventually(async () => (await readBoth()).every(({ isHit }) => isHit), 'both have a hit', {
         intervalMs: 1,
       });
+      seesOwn.mockRestore();
       hasRival.mockRestore();
       isContradicted.mockRestore();
       await eventually(

@@ -225,7 +225,8 @@ describe('tags on a Redis server that evicts by LFU', skipFor(missingRedis()), (
     ['denies RESTORE', 'ACL SETUSER default -restore'],
   ]) {
     test(`if the server ${reason}, only the first delete of a tag on each connection causes errors`, async (t) => {
-      const { admin, newCache } = await start(t);
+      // LFU counters grow at random, and the script leaves a key alone whose counter is high enough already.
+      const { admin, newCache } = await start(t, '--lfu-log-factor', '1000000');
       const [name, ...args] = command.split(' ');
       await admin.call(name, args);
       const cache = await newCache();
