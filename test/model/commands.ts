@@ -202,7 +202,7 @@ const anyCommand: fc.Arbitrary<Command> = fc.oneof(
   { arbitrary: readWithSchema, weight: 16 },
   { arbitrary: readOften, weight: 5 },
   { arbitrary: keepValue, weight: 10 },
-  { arbitrary: replaceBusyValues, weight: 4 },
+  { arbitrary: replaceBusyValues, weight: 12 },
   { arbitrary: flushScripts, weight: 10 },
   { arbitrary: deleteByScript, weight: 4 },
   { arbitrary: storeCollection, weight: 3 },
@@ -235,7 +235,7 @@ const commandOfMisses: fc.Arbitrary<Command> = fc.oneof(
 const commandOfHits: fc.Arbitrary<Command> = fc.oneof(
   { arbitrary: anyCommand, weight: 8 },
   { arbitrary: keepValue, weight: 3 },
-  { arbitrary: replaceBusyValues, weight: 1 },
+  { arbitrary: replaceBusyValues, weight: 3 },
   { arbitrary: writeDuringHit, weight: 1 },
   { arbitrary: fc.oneof(readCommands.get, readCommands.getMany, readCommands.has, getOrTicket), weight: 5 },
   { arbitrary: fc.oneof(readCommands.getOrLoad, readCommands.getOrLoadMany), weight: 4 },

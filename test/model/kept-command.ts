@@ -32,6 +32,8 @@ export const replaceBusyValues = command('replace busy values', { keys, storing 
       ),
     );
   await setMany(world, { ...drawn, storing: PLAIN });
+  // The first round may end with a single hit, and a value is busy only after several.
+  await readEverywhere();
   await readEverywhere();
   await setMany(world, drawn);
   await readEverywhere();
