@@ -15,7 +15,7 @@ testRule('delete-of-one', 'an invalidation always waits for the replicas and for
 
 testRule(
   ['writes-before-confirmation', 'hot-keys-not-awaited'],
-  'a plain write waits for default near caches, and for the replicas only if a key is hot',
+  'a plain write waits for default near caches, and for the replicas only if they may serve the previous value',
   () => {
     assert.deepEqual(replyWaitRule.waitsFor('plain', 'primary'), {
       replicas: 'if-readable',

@@ -4,8 +4,8 @@
  *
  *   kind of write   waits for the in-sync replicas                   waits for near caches
  *   invalidation    always                                           all that may hold the key
- *   lock            always                                           the same, but only briefly for unknown ones
- *   plain           with `ackWrites: 'replica'`, or if readable      the same, but only briefly for unknown ones
+ *   lock            always                                           the same, but only briefly after a failover or restart
+ *   plain           with `ackWrites: 'replica'`, or if readable      as for a lock
  *   fill            never                                            none
  *
  * After an invalidation has been acknowledged, the old value must not be read anywhere, even after a failover. A plain

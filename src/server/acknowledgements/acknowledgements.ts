@@ -73,7 +73,7 @@ export class Acknowledgements {
   readonly #member: ClusterMember | undefined;
   readonly #keys = new CommandKeys();
   #inExec = noWaits();
-  /** The store's count of that name after the previous write. */
+  /** The value of `store.loadedValueWrites` after the previous write. */
   #loadedValueWrites = 0;
   /** The replication offset of the last plain write that has changed a value of the library. */
   #overwriteOffset = NO_REPLICA;
