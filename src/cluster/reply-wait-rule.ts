@@ -27,7 +27,7 @@ export type WriteKind = 'invalidation' | 'fill' | 'lock' | 'plain';
 /** Who must confirm a write before its reply is sent. */
 export interface ReplyWaits {
   /**
-   * When the reply waits for the in-sync replicas. `if-readable` means only if clients may read the previous value from replicas. They do so
+   * When the reply waits for the in-sync replicas. `if-readable` means only if clients may read an earlier value from replicas. They do so
    * for a hot key (see shard/replicated-hot-keys.ts), and for a value of the library when the primary does not answer. The caller looks that up.
    */
   readonly replicas: 'always' | 'if-readable' | 'never';

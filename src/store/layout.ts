@@ -121,6 +121,9 @@ export function writeExpiry(words: Int32Array, block: Block, at: number, expiry:
   words[at + EXPIRY] = expiry | 0;
 }
 
+/** The longest load time, and the mask of its bits in the attributes. */
+export const MAX_LOAD_MS = 2 ** 30 - 1;
+
 /** In bytes from the cell's start. */
 export function attributesAt(state: number): number {
   if ((state & EXPIRES) === 0) return HEADER_BYTES;

@@ -19,6 +19,7 @@ import {
   HEADER_MASK,
   LARGE,
   lifetimeBits,
+  MAX_LOAD_MS,
   MAX_TYPE,
   type Ref,
   STATE,
@@ -43,6 +44,8 @@ export class LiveEntries implements Evictor {
   readonly databases = new Databases();
   /** Grows with every change, also when an entry is removed. */
   version = 0;
+  /** Grows when a value with a load time is replaced, changed or removed. */
+  loadedValueChanges = 0;
   /** False: expired entries are hidden, and stay until they are dropped or overwritten. */
   removesExpired = true;
   /** Chooses entries that are treated as if `removesExpired` were false. */
@@ -205,8 +208,14 @@ export class LiveEntries implements Evictor {
     return to;
   }
 
+  /** Must be called before the value of an entry is replaced or changed. */
+  countIfLoaded(ref: Ref): void {
+    if ((this.load(ref) & MAX_LOAD_MS) !== 0) this.loadedValueChanges++;
+  }
+
   drop(ref: Ref): void {
     this.version++;
+    this.countIfLoaded(ref);
     if (this.isOutdated !== undefined) this.#forgetCurrent(ref);
     if (this.isFlushed(ref)) this.databases.flushedEntries--;
     this.#count(ref, -1);
@@ -214,6 +223,7 @@ export class LiveEntries implements Evictor {
   }
 
   clear(): void {
+    this.loadedValueChanges++;
     this.entries.clear();
     this.current.clear();
     this.databases.clear();

@@ -35,7 +35,7 @@ const changesTags: ReadonlySet<string> = new Set(['lease.deltag', 'lease.expiret
 
 export interface AcknowledgementsNode extends HeldRepliesNode {
   readonly config: Pick<Config, 'ackWrites'>;
-  readonly store: Pick<Store, 'loadedValueWrites'>;
+  readonly store: Pick<Store, 'loadedValueChanges'>;
   readonly readLeases: ReadLeases;
   readonly deleteDelays: Pick<DeleteDelays, 'look'>;
   readonly leases: Pick<Leases, 'table'>;
@@ -73,10 +73,10 @@ export class Acknowledgements {
   readonly #member: ClusterMember | undefined;
   readonly #keys = new CommandKeys();
   #inExec = noWaits();
-  /** The value of `store.loadedValueWrites` after the previous write. */
-  #loadedValueWrites = 0;
-  /** The replication offset of the last plain write that has changed a value of the library. */
-  #overwriteOffset = NO_REPLICA;
+  /** The value of `store.loadedValueChanges` after the previous write. */
+  #loadedValueChanges = 0;
+  /** The replication offset by which the replicas have every change and removal of a value of the library. */
+  #loadedChangeOffset = NO_REPLICA;
   #isDue = false;
   #timer: NodeJS.Timeout | undefined;
 
@@ -95,8 +95,8 @@ export class Acknowledgements {
     this.#node.readLeases.begin(nowMs);
     this.#node.leases.table.barriers.takeOver(nowMs);
     this.#node.modes |= NodeMode.HOLDS_REPLIES;
-    this.#loadedValueWrites = this.#node.store.loadedValueWrites;
-    this.#overwriteOffset = Math.min(this.#overwriteOffset, this.#member?.offset ?? NO_REPLICA);
+    this.#loadedValueChanges = this.#node.store.loadedValueChanges;
+    this.#loadedChangeOffset = Math.min(this.#loadedChangeOffset, this.#member?.offset ?? NO_REPLICA);
   }
 
   /** True if a near cache has confirmed something since the last `release`, so that a held reply may be ready. */
@@ -130,11 +130,11 @@ export class Acknowledgements {
     // The time of the last tick is precise enough here, and saves reading the clock.
     const mayBeNear = readLeases.mustWait(tickMs);
     if ((!mayBeNear && this.#member === undefined) || !changesData(command, request)) return;
-    const { config, store } = this.#node;
-    const { replicas, nearCaches } = replyWaitRule.waitsFor(kindOf(command, request), config.ackWrites);
+    this.#noteLoadedChanges();
+    const kind = kindOf(command, request);
+    const { replicas, nearCaches } = replyWaitRule.waitsFor(kind, this.#node.config.ackWrites);
     const waitsForReplicas =
       replicas === 'if-readable' ? this.#isReadable(command, request) : replicas === 'always';
-    this.#loadedValueWrites = store.loadedValueWrites;
     const waits = (waitsForReplicas ? Wait.REPLICAS : 0) | (nearCaches === 'all' ? Wait.ALL_NEAR_CACHES : 0);
     const keys = mayBeNear && nearCaches !== 'none' ? this.#keysOf(command, request) : NO_KEYS;
     if (session.inExec) this.#add(waits, keys);
@@ -142,18 +142,22 @@ export class Acknowledgements {
     else if (session.out.block.bytes[from] !== MINUS) this.#mark(session, from, waits, keys);
   }
 
-  /** Returns true if clients may read a value from a replica although this plain write has replaced it. */
+  #noteLoadedChanges(): void {
+    const changes = this.#node.store.loadedValueChanges;
+    if (changes === this.#loadedValueChanges) return;
+    this.#loadedValueChanges = changes;
+    this.#loadedChangeOffset = this.#member?.offset ?? NO_REPLICA;
+  }
+
+  /**
+   * Returns true if clients may read an older value of the key from a replica. The key may be missing or plain here while a
+   * replica still has a loaded value, so it is enough that any such change is unconfirmed.
+   */
   #isReadable(command: CommandTraits, request: Request): boolean {
-    const { store, gate } = this.#node;
-    const member = this.#member;
-    if (member === undefined) return false;
-    const isOverwrite = store.loadedValueWrites !== this.#loadedValueWrites;
-    if (isOverwrite) this.#overwriteOffset = member.offset;
-    // A second INCR finds a plain value, but the replicas have the loaded one until they have confirmed the first INCR.
+    if (this.#member === undefined) return false;
     return (
-      isOverwrite ||
-      member.confirmed < this.#overwriteOffset ||
-      gate?.copyReads.mustWait(command, request) === true
+      this.#member.confirmed < this.#loadedChangeOffset ||
+      this.#node.gate?.copyReads.mustWait(command, request) === true
     );
   }
 

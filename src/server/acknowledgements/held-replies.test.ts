@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'vitest';
+import { Block } from '../../base/index.js';
 import { type MemberNode, type p, r, twoShards, withMember } from '../cluster/cluster-member.testkit.js';
 import type { NodeOptions } from '../config/options.js';
 import { encode, eventually, resp3, type TestClient } from '../test-client.testkit.js';
@@ -133,6 +134,9 @@ describe('replies to deletes', () => {
     'SETBIT bar 1 1',
     'COPY {bar}1 bar REPLACE',
     'LEASE.INCR bar 1',
+    'DEL bar',
+    'RENAME bar {bar}2',
+    'FLUSHALL',
   ];
   for (const overwrite of overwrites) {
     test(`the reply to ${overwrite} waits if it changes a loaded value, which replicas may serve`, async () => {
@@ -151,6 +155,25 @@ describe('replies to deletes', () => {
       });
     });
   }
+
+  test('a plain write waits if the replicas may still have a loaded value that has been evicted', async () => {
+    await withReplica(async (node) => {
+      const client = await node.connect();
+      const [, token] = (await client.ask('LEASE.GET', 'bar')) as string[];
+      await client.exchange(`LEASE.FILL bar ${token} 1 LOAD 5 FRESH 60000`, ':1\r\n');
+      const { store } = node.inside;
+      const filler = Block.ofLength(10_000);
+      for (let key = 0; store.loadedValueChanges === 0; key++) {
+        filler.view.setUint32(0, key);
+        store.set(0, filler, 0, 4, filler, 0, filler.bytes.length, 0);
+      }
+      await client.exchange('EXISTS bar', ':0\r\n');
+      await pipeline(node, client, 'SET bar 2');
+      assert.equal(node.inside.gate?.held.sessionCount, 1);
+      node.member.confirm();
+      await client.expect(OK);
+    });
+  });
 
   test('ack-writes replica: replies to all writes wait, except to fills', async () => {
     await withReplica(async (node) => {
