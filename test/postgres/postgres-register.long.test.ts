@@ -131,10 +131,10 @@ describe('nuthatch/register', { ...skipFor(missingPostgres), concurrent: true },
   });
 
   for (const [how, args, variables] of [
-    ['a flag', IMPORT, {}],
+    ['a flag', ['--max-old-space-size=500', ...IMPORT], {}],
     ['NODE_OPTIONS', [], { NODE_OPTIONS: '--no-deprecation --import=nuthatch/register' }],
   ] as const)
-    test(`reaches a worker, and a child process in another directory, through ${how}`, async (t) => {
+    test(`reaches a worker and a child process in another directory, through ${how}`, async (t) => {
       const { run, expect } = await open(t);
       const visitor = (id: number): string =>
         JSON.stringify(
@@ -143,6 +143,7 @@ describe('nuthatch/register', { ...skipFor(missingPostgres), concurrent: true },
         );
       const program = `${PRELUDE}
         const child = require('child_process').fork(${visitor(1)}, { cwd: ${JSON.stringify(root)} });
+        process.chdir(${JSON.stringify(root)});
         const worker = new (require('worker_threads').Worker)(${visitor(2)});
         Promise.all([child, worker].map((one) => new Promise((resolve) => one.once('message', resolve)))).then(print);`;
       await expect(run([...args, save(program)], variables), [CACHED, CACHED]);

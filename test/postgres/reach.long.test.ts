@@ -122,6 +122,18 @@ describe('the reach of a statement', skipFor(missingPostgres), () => {
     return narrowed.length > 0 && narrowed.every((entry) => rows.has(entry)) ? 'exact rows' : 'exact';
   }
 
+  test('the estimator of an operator, and a function that is named like a column, are not called by a write', async () => {
+    await client.query(`CREATE TABLE visits (id int PRIMARY KEY, label text); CREATE PUBLICATION nuthatch FOR TABLE visits;
+      CREATE FUNCTION touches(box, point) RETURNS bool AS 'box_contain_pt' LANGUAGE internal IMMUTABLE;
+      CREATE FUNCTION selectivity(internal, oid, internal, int) RETURNS float8 AS 'contsel' LANGUAGE internal;
+      CREATE OPERATOR &&& (LEFTARG = box, RIGHTARG = point, FUNCTION = touches, RESTRICT = selectivity);
+      CREATE FUNCTION label(int) RETURNS void LANGUAGE plpgsql AS $$ BEGIN EXECUTE ''; END $$;
+      CREATE FUNCTION audit(visits) RETURNS bool LANGUAGE plpgsql AS $$ BEGIN EXECUTE ''; END $$`);
+    const { map } = await load();
+    assert.equal(reachOf(`UPDATE visits v SET id = 2 WHERE v.label = ''`, map).unclear, undefined);
+    assert.match(reachOf('UPDATE visits v SET id = 2 WHERE v.audit', map).unclear ?? '', /audit/);
+  });
+
   async function versions(): Promise<{ version: string; rows: string }> {
     const version = await ask<string>(`SELECT ${REACH_VERSION} || (${definitionsQuery('nuthatch')})`);
     const rows = Object.values(await askMap()).map((list) => list.map((row) => JSON.stringify(row)).sort());

@@ -16,6 +16,8 @@ interface Named {
   readonly oid: string;
   readonly schema: string;
   readonly name: string;
+  /** The argument with which a function can be called like a column. */
+  readonly argument?: 'none' | 'scalar' | 'row';
 }
 
 /** The result of `reachQuery`. */
@@ -79,9 +81,14 @@ export class NameMap {
   }
 
   /** Returns what some SQL does apart from its writes. The subject, such as 'The statement', begins the explanation. */
-  outcomeOfMentions({ mentions, effects, unclear }: Uses, subject: string): Outcome {
-    const next = mentions.flatMap(({ verb, schema, name }) =>
-      this.#find(verb, schema, name).map((oid) => `${verb} ${oid}`),
+  outcomeOfMentions({ mentions, effects, unclear, hasScalarSource }: Uses, subject: string): Outcome {
+    const next = mentions.flatMap(({ verb, schema, name, isLikeColumn }) =>
+      this.#find(verb, schema, name)
+        .filter(
+          ({ argument }) =>
+            !isLikeColumn || (argument !== 'none' && (argument !== 'scalar' || hasScalarSource)),
+        )
+        .map(({ oid }) => `${verb} ${oid}`),
     );
     return { next, effects, unclear: unclear && explainUse(subject, unclear) };
   }
@@ -99,14 +106,12 @@ export class NameMap {
 
   /** Returns the OIDs of the tables and views that a name can mean. */
   relationsOf(path: readonly string[]): string[] {
-    return this.#find('read', path.at(-2), path.at(-1) ?? '');
+    return this.#find('read', path.at(-2), path.at(-1) ?? '').map(({ oid }) => oid);
   }
 
-  #find(verb: Mention['verb'], schema: string | undefined, name: string): string[] {
+  #find(verb: Mention['verb'], schema: string | undefined, name: string): Named[] {
     const found = this.#named[verb].get(keyOf(name)) ?? [];
-    return found
-      .filter((one) => schema === undefined || keyOf(one.schema) === keyOf(schema))
-      .map(({ oid }) => oid);
+    return found.filter((one) => schema === undefined || keyOf(one.schema) === keyOf(schema));
   }
 
   #findOutcomes(step: string): Outcome[] {

@@ -69,8 +69,19 @@ const OPAQUE = `
     FROM pg_rewrite WHERE ev_type <> '1' AND ev_enabled <> 'D' AND ev_class IN (TABLE known)
   UNION ALL SELECT 'change ' || oid, 'foreign table', relname FROM relations WHERE relkind = 'f'`;
 
+/** Only the planner calls the estimators of operators and the support functions of other functions. */
+const OF_PLANNER =
+  'SELECT unnest(ARRAY[oprrest, oprjoin]::oid[]) FROM pg_operator UNION SELECT prosupport FROM pg_proc';
+
 /** Native code is trusted unless it is volatile. That of the listed extensions only generates or sets values. */
-const IS_HARMLESS = `lanname IN ('c', 'internal') AND (provolatile <> 'v' OR coalesce(probin, '') ~ '(^|/)(uuid-ossp|pgcrypto|moddatetime)$')`;
+const IS_HARMLESS = `lanname IN ('c', 'internal') AND (provolatile <> 'v' OR p.oid IN (${OF_PLANNER})
+  OR coalesce(probin, '') ~ '(^|/)(uuid-ossp|pgcrypto|moddatetime)$')`;
+
+/** Says which single argument a function accepts, because such a function can be called like a column of that argument. */
+const SOLE_ARGUMENT = `CASE WHEN pronargs = 0 OR pronargs - pronargdefaults > 1 THEN 'none'
+  WHEN provariadic = 0 AND (SELECT typtype IN ('b', 'e', 'r', 'm') FROM pg_type WHERE oid = proargtypes[0])
+    AND NOT EXISTS (SELECT FROM pg_cast JOIN pg_type t ON t.oid = castsource WHERE casttarget = proargtypes[0] AND typtype = 'c')
+  THEN 'scalar' ELSE 'row' END`;
 
 const rowsOf = (query: string): string => `(SELECT coalesce(json_agg(found), '[]') FROM (${query}) found)`;
 
@@ -99,7 +110,7 @@ WITH schemas AS (SELECT oid, nspname FROM pg_namespace WHERE nspname !~ ${TEMPOR
 )
 SELECT json_build_object(
   'relations', ${rowsOf('SELECT oid, nspname AS schema, relname AS name FROM relations')},
-  'functions', ${rowsOf('SELECT oid, nspname AS schema, proname AS name FROM functions WHERE NOT is_inert')},
+  'functions', ${rowsOf(`SELECT oid, nspname AS schema, proname AS name, ${SOLE_ARGUMENT} AS argument FROM functions WHERE NOT is_inert`)},
   'published', ARRAY(SELECT prrelid FROM pg_publication p JOIN pg_publication_rel ON prpubid = p.oid WHERE pubname = '${publication}'),
   'referenced', ${rowsOf('SELECT DISTINCT attrelid AS oid, attname AS name FROM referenced')},
   'links', ${rowsOf(`SELECT * FROM (${LINKS}) l (step, next)`)},

@@ -57,11 +57,10 @@ const AMBIGUOUS: Reach = {
 };
 /** These are the keywords and the built-in functions after which ORMs commonly write a parenthesis. */
 const HARMLESS_CALLS = new Set(
-  `all and any array as between by case cast conflict distinct else except exists filter from group having ilike in intersect join lateral
-  like limit materialized not offset on or over returning row select set some then union using values when where
-  abs array_agg avg char coalesce concat count date_trunc decimal extract greatest json_agg json_build_array json_build_object jsonb_agg
-  jsonb_build_array jsonb_build_object least length lower max min now nullif numeric round row_number row_to_json set_config substring sum
-  timestamp to_char to_json to_jsonb to_timestamp trim unnest upper varchar`.split(/\s+/),
+  `by conflict filter ilike join like materialized over set
+  abs array_agg avg concat count date_trunc extract json_agg json_build_array json_build_object jsonb_agg
+  jsonb_build_array jsonb_build_object length lower max min now round row_number row_to_json set_config substring sum
+  to_char to_json to_jsonb to_timestamp trim unnest upper`.split(/\s+/),
 );
 
 export function reachOf(text: string, map: NameMap | undefined): Reach {
@@ -163,12 +162,6 @@ class Search {
   }
 }
 
-/** The parenthesis after the table of an INSERT encloses its columns. */
 function callsUnknown(words: Words): boolean {
-  for (let at = 0; at < words.tokens.length; at++) {
-    if (words.at(at) === 'into') at = words.pathAt(at + 1).end;
-    else if (words.at(at + 1) === '(' && words.nameAt(at) !== undefined && !HARMLESS_CALLS.has(words.at(at)))
-      return true;
-  }
-  return false;
+  return words.tokens.some((_, at) => words.isCall(at) && !HARMLESS_CALLS.has(words.at(at)));
 }

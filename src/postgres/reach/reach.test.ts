@@ -193,3 +193,38 @@ test('long and deeply nested texts do not overflow the stack', () => {
   assert.equal(entriesOf(`DELETE FROM users WHERE ${'('.repeat(count)}id = 1${')'.repeat(count)}`), '1');
   assert.equal(entriesOf(`UPDATE users SET n = 1 WHERE ${'a AND '.repeat(count)} id = 1`), '1:id=1');
 });
+
+test('a keyword, a column, an alias, a type or a table does not count as a call of a function with its name', () => {
+  const functions = Object.entries({
+    in: 'none',
+    values: 'none',
+    users: 'none',
+    code: 'scalar',
+    label: 'row',
+  });
+  const named = new NameMap({
+    relations: [{ oid: '1', schema: 'public', name: 'users' }],
+    functions: functions.map(([name, argument]) => ({ oid: '4', schema: 'public', name, argument })),
+    published: ['1'],
+    referenced: [],
+    links: [],
+    code: [{ step: 'call 4', language: 'plpgsql', source: "BEGIN EXECUTE 'secret'; END" }],
+    opaque: [],
+  });
+  const calls = (text: string): boolean => reachOf(text, named).unclear !== undefined;
+  for (const text of [
+    'SELECT u.code, u.users FROM public.users u WHERE id IN (1, 2)',
+    'INSERT INTO public.users (id) VALUES (1)',
+    'WITH code (a) AS (SELECT 1::code(2)) SELECT * FROM (TABLE code) AS label (b)',
+  ])
+    assert.ok(!calls(text), text);
+  for (const text of [
+    'SELECT u.label FROM users u',
+    'SELECT (1).code',
+    'SELECT n.code FROM generate_series(1, 2) n',
+    'SELECT "in"(1)',
+    'SELECT public.values(1)',
+    'SELECT list[1:code(2)] FROM users',
+  ])
+    assert.ok(calls(text), text);
+});

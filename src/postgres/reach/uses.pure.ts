@@ -12,6 +12,8 @@ export interface Mention {
   readonly verb: 'read' | 'call';
   readonly schema: string | undefined;
   readonly name: string;
+  /** True for a name after a dot that has no arguments, which is usually a column. */
+  readonly isLikeColumn?: boolean;
 }
 
 export interface Target {
@@ -40,6 +42,10 @@ export const BUILT_INS: readonly (readonly [Effect | 'unclear', RegExp])[] = [
   ['unclear', /^((query|cursor|table|schema|database)_to_xml(_and_xmlschema)?|ts_stat|ts_rewrite)$/],
 ];
 
+const PRECEDES_SOURCE = /^(?:from|join|lateral|using|,|\()$/;
+/** These keywords act like a function in FROM. */
+const VALUE_SOURCE = /^(?:cast|coalesce|greatest|least|nullif|user|current_\w+|localtime\w*|session_user)$/;
+
 /** In a function, a statement can begin only after these tokens. */
 const PRECEDES_STATEMENT = /^(?:;|begin|atomic|then|else|loop)$/;
 const UNCLEAR_STATEMENT =
@@ -53,6 +59,8 @@ export class Uses {
   readonly effects = new Set<Effect>();
   /** Names the first thing whose reach is unknown, such as 'EXECUTE'. */
   unclear: string | undefined;
+  /** True if a name before a dot may be a single value instead of a row, as in `(1).f`, or after a function in FROM. */
+  hasScalarSource = false;
   readonly #words: Words;
   readonly #language: string | undefined;
   /** The table of the latest INSERT or MERGE, to which `DO UPDATE`, `THEN UPDATE` and `THEN DELETE` refer. */
@@ -80,10 +88,13 @@ export class Uses {
     const name = words.nameAt(at) ?? '';
     const isQualified = words.at(at - 1) === '.';
     const schema = isQualified ? words.nameAt(at - 2) : undefined;
-    const isCall = words.at(at + 1) === '(';
+    const isCall = words.isCall(at);
+    this.hasScalarSource ||= isQualified
+      ? isCall || schema === undefined
+      : PRECEDES_SOURCE.test(words.at(at - 1)) && (isCall || VALUE_SOURCE.test(words.at(at)));
     this.mentions.push({ verb: 'read', schema, name });
     if (!isCall && !isQualified) return;
-    this.mentions.push({ verb: 'call', schema: isCall ? schema : undefined, name });
+    this.mentions.push({ verb: 'call', schema: isCall ? schema : undefined, name, isLikeColumn: !isCall });
     const effect = BUILT_INS.find(([, names]) => names.test(name))?.[0];
     if (effect === 'unclear' || schema?.startsWith('pg_temp')) this.unclear ??= effect ? name : 'pg_temp';
     else if (effect !== undefined) this.effects.add(effect);

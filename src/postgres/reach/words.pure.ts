@@ -5,6 +5,13 @@ import type { Token } from '../analysis/tokens.pure.js';
 const MAX_NAME_BYTES = 63;
 const MAX_BYTES_PER_UNIT = 3;
 
+/** Without quotes or a schema, these keywords of PostgreSQL cannot be the name of a function. */
+const NO_FUNCTIONS: ReadonlySet<string> = new Set(
+  `all and any array as between case cast char character check coalesce decimal default distinct else except exists float foreign from greatest
+  group grouping having in intersect interval lateral least limit not nullif numeric offset on only or returning row select some then time
+  timestamp union unique using values varchar variadic when where with`.split(/\s+/),
+);
+
 export class Words {
   readonly tokens: readonly Token[];
 
@@ -40,6 +47,19 @@ export class Words {
   /** Returns the index after those of the optional words that follow in this order. */
   skip(start: number, ...optional: string[]): number {
     return optional.reduce((at, word) => (this.at(at) === word ? at + 1 : at), start);
+  }
+
+  /**
+   * Returns true if the name at this index may be a function with arguments. The parentheses after an alias, a type, a common table
+   * expression or the table of an INSERT enclose something else.
+   */
+  isCall(index: number): boolean {
+    if (this.at(index + 1) !== '(' || this.nameAt(index) === undefined || NO_FUNCTIONS.has(this.at(index)))
+      return false;
+    let start = index;
+    while (this.at(start - 1) === '.') start -= 2;
+    const previous = `${this.at(start - 2)} ${this.at(start - 1)}`;
+    return !/^(?:insert into|: :|with recursive|\S* (?:as|with))$/.test(previous);
   }
 
   has(pattern: RegExp): boolean {

@@ -1,6 +1,7 @@
-/** A child process inherits the flag that names `nuthatch/register`, and would not start in a directory from which that name does not resolve. */
-import { createRequire } from 'node:module';
+/** A child process or a worker inherits the flag that names `nuthatch/register`, and would not start in a directory from which that name does not resolve. */
+import { createRequire, syncBuiltinESMExports } from 'node:module';
 import { pathToFileURL } from 'node:url';
+import threads, { type WorkerOptions } from 'node:worker_threads';
 
 const NAME = 'nuthatch/register';
 const IN_OPTIONS = /(?<=^|\s)(--import|--require|-r)[= ]+("?)nuthatch\/register\2(?=\s|$)/g;
@@ -21,6 +22,29 @@ export function pinInChildren(): void {
     if (argument === NAME) execArgv[at] = valueFor(execArgv[at - 1]);
     else if (value === NAME) execArgv[at] = `${flag}=${valueFor(flag)}`;
   });
+  pinInWorkers();
+}
+
+/** A worker inherits the flags as they were given. Once the directory has changed, it is therefore passed the current ones. */
+function pinInWorkers(): void {
+  const directory = process.cwd();
+  threads.Worker = new Proxy(threads.Worker, {
+    construct(Worker, [file, options]: [string | URL, WorkerOptions | undefined], target) {
+      const start = (more?: WorkerOptions): object =>
+        Reflect.construct(Worker, [file, { ...options, ...more }], target);
+      if (options?.execArgv !== undefined || process.cwd() === directory) return start();
+      try {
+        return start({ execArgv: process.execArgv });
+      } catch (error) {
+        const { code, message } = error as NodeJS.ErrnoException;
+        if (code !== 'ERR_WORKER_INVALID_EXEC_ARGV') throw error;
+        // The message lists the flags that apply to the whole process, which a worker has anyway.
+        const refused = message.split(/[:,] /);
+        return start({ execArgv: process.execArgv.filter((flag) => !refused.includes(flag)) });
+      }
+    },
+  });
+  syncBuiltinESMExports();
 }
 
 /** Returns undefined if the library is part of a bundle. */
