@@ -46,8 +46,12 @@ spec:
           image: nuthatch:0.2.0 # from your registry
           env:
             - { name: POD, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
+            - { name: NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
+            # This listens on IPv4 and IPv6. Remove it if the kernel of your hosts has IPv6 turned off.
+            - { name: NUTHATCH_HOST, value: "::" }
             - { name: NUTHATCH_PROCESSES, value: "2" }
-            - { name: NUTHATCH_ANNOUNCE_HOST, value: $(POD).nuthatch }
+            # Clients connect to the name that a node announces, so it must resolve in every namespace.
+            - { name: NUTHATCH_ANNOUNCE_HOST, value: $(POD).nuthatch.$(NAMESPACE).svc }
             - { name: NUTHATCH_JOIN, value: "nuthatch-0.nuthatch,nuthatch-1.nuthatch,nuthatch-2.nuthatch" }
             - { name: NUTHATCH_HTTP_PORT, value: "9379" }
             - { name: NUTHATCH_LIVENESS_PORT, value: "9378" }

@@ -80,7 +80,9 @@ if (isFullRun)
       const tlsVariables = parse(/^- \{ name: NUTHATCH_TLS_CERT[^`]*/m.exec(manual)?.[0] ?? '');
       const podOf = (name: string): Container => {
         const variables = [...container.env, ...tlsVariables].flatMap(({ name: variable, value }) =>
-          value === undefined ? [] : [[variable, value.replace('$(POD)', name.split('.')[0])]],
+          value === undefined
+            ? []
+            : [[variable, value.replace('$(POD)', name.split('.')[0]).replace('.$(NAMESPACE).svc', '')]],
         );
         return { name, environment: { ...Object.fromEntries(variables), NUTHATCH_MAX_MEMORY: '128mb' } };
       };

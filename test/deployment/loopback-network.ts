@@ -2,7 +2,7 @@
  * Runs the containers of the files in examples/deployment as processes of this checkout. Their commands and variables
  * stay as the files have them, except for what a container runtime would provide:
  *
- *   the name of a container   a loopback address of its own, to which 0.0.0.0 is narrowed too
+ *   the name of a container   a loopback address of its own, to which 0.0.0.0 and :: are narrowed too
  *   a port                    the same port plus 20,000
  *   a mounted directory       a temporary directory
  */
@@ -99,7 +99,7 @@ export class LoopbackNetwork {
   #translated(text: string, container: string, before: string): string {
     if (this.#mounts.includes(text)) return this.pathOf(text);
     const result = text
-      .replace(/\b(0\.0\.0\.0|127\.0\.0\.1)\b/g, this.addressOf(container))
+      .replace(/\b(0\.0\.0\.0|127\.0\.0\.1)\b|^::$/g, this.addressOf(container))
       .replace(/\b[89]37[89]\b/g, (port) => String(Number(port) + PORT_SHIFT));
     return result.replace(/(host )?\b(nuthatch-\d(?:\.nuthatch)?)/g, (_, flag = '', name) => {
       const isHostOnly = flag !== '' || /host$/i.test(before);
