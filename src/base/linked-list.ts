@@ -16,16 +16,27 @@ export class ListEntry<T> {
 
 export class LinkedList<T> {
   #newest: ListEntry<T> | undefined;
+  #oldest: ListEntry<T> | undefined;
 
   get isEmpty(): boolean {
     return this.#newest === undefined;
   }
 
-  add(value: T): ListEntry<T> {
+  get oldest(): T | undefined {
+    return this.#oldest?.value;
+  }
+
+  /** @param isLater Selects the newest values before which this one is inserted. */
+  add(value: T, isLater?: (other: T) => boolean): ListEntry<T> {
     const entry = new ListEntry(value);
-    entry.older = this.#newest;
-    if (this.#newest !== undefined) this.#newest.newer = entry;
-    this.#newest = entry;
+    let older = this.#newest;
+    for (; isLater !== undefined && older !== undefined && isLater(older.value); older = older.older)
+      entry.newer = older;
+    entry.older = older;
+    if (older === undefined) this.#oldest = entry;
+    else older.newer = entry;
+    if (entry.newer === undefined) this.#newest = entry;
+    else entry.newer.older = entry;
     return entry;
   }
 
@@ -33,7 +44,8 @@ export class LinkedList<T> {
   remove(entry: ListEntry<T> | undefined): boolean {
     if (entry === undefined || (entry.newer === undefined && entry !== this.#newest)) return false;
     const { older, newer } = entry;
-    if (older !== undefined) older.newer = newer;
+    if (older === undefined) this.#oldest = newer;
+    else older.newer = newer;
     if (newer === undefined) this.#newest = older;
     else newer.older = older;
     entry.older = entry.newer = undefined;

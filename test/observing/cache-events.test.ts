@@ -57,9 +57,9 @@ for (const name of ['nuthatch', 'redis'] as const) {
     test('the cap of a loader group is divided among all caches with the group, and a cache that loses the server keeps its share', async () => {
       const a = cache();
       const stranger = cache('other:');
-      assert.equal(
-        share(a),
-        30,
+      assert.equal(share(a), 1, 'a new cache does not know yet how many others are starting');
+      await eventually(
+        () => share(a) === 30 && share(stranger) === 30,
         'the share of a single cache follows from the configured number of processes',
       );
       assert.equal(share(a, 'default'), 100);

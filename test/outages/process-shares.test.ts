@@ -82,7 +82,8 @@ test('the process is counted until its last cache is closed', async (t) => {
   );
   await middle.close();
   await eventually(async () => (await subscribers()) === 1, 'only the other process is left');
-  assert.equal(groupOf(await open(createCache, { prefix: 'another:' })).share, 6);
+  const stranger = await open(createCache, { prefix: 'another:' });
+  await eventually(() => groupOf(stranger).share === 6, 'a cache with another prefix has the whole cap');
 });
 
 test('caches with different limits are counted separately, so that each keeps to its own cap', async (t) => {

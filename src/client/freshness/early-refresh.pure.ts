@@ -63,6 +63,11 @@ export function mayRefreshEarly(remainingMs: number, leadMs: number): boolean {
   return remainingMs <= 2 * CERTAIN_LEADS * leadMs;
 }
 
+/** Returns true if a value is refreshed together with another key of its batch. This window is longer than any that a read can pick. */
+export function mayRefreshAlong(remainingMs: number, leadMs: number): boolean {
+  return remainingMs <= 3 * CERTAIN_LEADS * leadMs;
+}
+
 /** Decides whether a read should start a refresh. Each call picks a new random length for the refresh window. */
 export function refreshesEarly(remainingMs: number, leadMs: number, random: RandomSource): boolean {
   if (!mayRefreshEarly(remainingMs, leadMs)) return false;

@@ -14,11 +14,11 @@
  * loader may have a query in flight. Nested and resuming loads also go ahead of new loads in the queue.
  * A resuming load is never rejected (shed).
  *
- * Invariant: a load waits in the queue only while the running and paused loads use up the whole share. All operations
- * take O(1) time, except for `expire` and `promote`, which scan the queue.
+ * Invariant: a load waits in the queue only while the running and paused loads use up the whole share. Each operation
+ * takes O(1) time for each load that it starts or sheds, as long as the deadlines come in their order.
  */
 
-import { assert } from '../../base/index.js';
+import { assert, LinkedList, type ListEntry } from '../../base/index.js';
 import type { LoaderGroupStats } from '../observe/component-stats.pure.js';
 
 export interface ConcurrencyLimitOptions<Task> {
@@ -45,16 +45,20 @@ interface QueuedTask<Task> {
   readonly task: Task;
   readonly deadlineMs: number;
   readonly isResumed: boolean;
+  line: LinkedList<QueuedTask<Task>>;
+  inLine?: ListEntry<QueuedTask<Task>>;
+  inDeadlines?: ListEntry<QueuedTask<Task>>;
 }
 
 export class ConcurrencyLimit<Task> {
   readonly #options: ConcurrencyLimitOptions<Task>;
-  readonly #queued = new Set<Task>();
+  readonly #queued = new Map<Task, QueuedTask<Task>>();
   /** The queued loads that are nested or resuming. They start before the others. */
-  #urgent: QueuedTask<Task>[] = [];
-  #others: QueuedTask<Task>[] = [];
+  readonly #urgent = new LinkedList<QueuedTask<Task>>();
+  readonly #others = new LinkedList<QueuedTask<Task>>();
+  /** The queued loads that have a deadline, with the earliest first. */
+  readonly #deadlines = new LinkedList<QueuedTask<Task>>();
   #paused = 0;
-  #earliestMs = Number.POSITIVE_INFINITY;
   #isStarting = false;
   #share: number;
   #running = 0;
@@ -73,22 +77,24 @@ export class ConcurrencyLimit<Task> {
    */
   enter(task: Task, deadlineMs: number, nowMs: number, isNested = false): LoadAdmission {
     assert(!this.#queued.has(task), 'The task is already in the queue.');
-    const isFirst = this.#urgent.length === 0 && (isNested || this.#others.length === 0);
+    const isFirst = this.#urgent.isEmpty && (isNested || this.#others.isEmpty);
     if (deadlineMs > nowMs && isFirst && (isNested ? this.#running < this.#share : this.#acceptsNewLoad)) {
       this.#running++;
       return 'run';
     }
     if (this.#queued.size >= this.#options.maxQueued) this.expire(nowMs);
     if (deadlineMs <= nowMs || this.#queued.size >= this.#options.maxQueued) return 'shed';
-    this.#enqueue(isNested ? this.#urgent : this.#others, { task, deadlineMs, isResumed: false });
+    this.#enqueue({ task, deadlineMs, isResumed: false, line: isNested ? this.#urgent : this.#others });
     return 'queued';
   }
 
   /** Treats a queued load as nested from now on. It does nothing if the load has left the queue. */
   promote(task: Task, nowMs: number): void {
-    const at = this.#others.findIndex((queued) => queued.task === task);
-    if (at < 0) return;
-    this.#urgent.push(...this.#others.splice(at, 1));
+    const queued = this.#queued.get(task);
+    if (queued?.line !== this.#others) return;
+    this.#others.remove(queued.inLine);
+    queued.line = this.#urgent;
+    queued.inLine = this.#urgent.add(queued);
     this.#startQueued(nowMs);
   }
 
@@ -113,14 +119,23 @@ export class ConcurrencyLimit<Task> {
    */
   resume(task: Task): 'run' | 'queued' {
     assert(!this.#queued.has(task), 'The task is already in the queue.');
-    if (this.#running < this.#share && this.#urgent.length === 0) {
+    if (this.#running < this.#share && this.#urgent.isEmpty) {
       this.#paused--;
       this.#running++;
       return 'run';
     }
     const deadlineMs = Number.POSITIVE_INFINITY;
-    this.#enqueue(this.#urgent, { task, deadlineMs, isResumed: true });
+    this.#enqueue({ task, deadlineMs, isResumed: true, line: this.#urgent });
     return 'queued';
+  }
+
+  get share(): number {
+    return this.#share;
+  }
+
+  /** True if a new load that is not nested would have to wait. */
+  get isFull(): boolean {
+    return this.#queued.size > 0 || !this.#acceptsNewLoad;
   }
 
   get #acceptsNewLoad(): boolean {
@@ -135,21 +150,15 @@ export class ConcurrencyLimit<Task> {
 
   /** The time at which `expire` should be called next, or Infinity if there is no deadline to wait for. */
   get nextDeadlineMs(): number {
-    return this.#earliestMs;
+    return this.#deadlines.oldest?.deadlineMs ?? Number.POSITIVE_INFINITY;
   }
 
   expire(nowMs: number): void {
-    if (nowMs < this.#earliestMs) return;
     const expired: Task[] = [];
-    const canKeepWaiting = ({ task, deadlineMs }: QueuedTask<Task>): boolean => {
-      if (deadlineMs <= nowMs) expired.push(task);
-      return deadlineMs > nowMs;
-    };
-    this.#urgent = this.#urgent.filter(canKeepWaiting);
-    this.#others = this.#others.filter(canKeepWaiting);
-    for (const task of expired) this.#queued.delete(task);
-    const deadlines = [...this.#urgent, ...this.#others].map(({ deadlineMs }) => deadlineMs);
-    this.#earliestMs = deadlines.reduce((a, b) => Math.min(a, b), Number.POSITIVE_INFINITY);
+    for (let next = this.#deadlines.oldest; next && next.deadlineMs <= nowMs; next = this.#deadlines.oldest) {
+      this.#dequeue(next);
+      expired.push(next.task);
+    }
     for (const task of expired) this.#options.onExpired(task);
   }
 
@@ -172,12 +181,11 @@ export class ConcurrencyLimit<Task> {
     if (this.#isStarting) return;
     this.#isStarting = true;
     try {
-      while (this.#running < this.#share && (this.#urgent.length > 0 || this.#acceptsNewLoad)) {
-        const next = this.#urgent.shift() ?? this.#others.shift();
+      while (this.#running < this.#share && (!this.#urgent.isEmpty || this.#acceptsNewLoad)) {
+        const next = this.#urgent.oldest ?? this.#others.oldest;
         if (next === undefined) break;
         const { task, deadlineMs, isResumed } = next;
-        this.#queued.delete(task);
-        if (this.#queued.size === 0) this.#earliestMs = Number.POSITIVE_INFINITY;
+        this.#dequeue(next);
         if (isResumed) this.#paused--;
         if (deadlineMs <= nowMs) {
           this.#options.onExpired(task);
@@ -191,9 +199,16 @@ export class ConcurrencyLimit<Task> {
     }
   }
 
-  #enqueue(queue: QueuedTask<Task>[], queued: QueuedTask<Task>): void {
-    queue.push(queued);
-    this.#queued.add(queued.task);
-    this.#earliestMs = Math.min(this.#earliestMs, queued.deadlineMs);
+  #enqueue(queued: QueuedTask<Task>): void {
+    this.#queued.set(queued.task, queued);
+    queued.inLine = queued.line.add(queued);
+    if (!queued.isResumed)
+      queued.inDeadlines = this.#deadlines.add(queued, ({ deadlineMs }) => deadlineMs > queued.deadlineMs);
+  }
+
+  #dequeue({ task, line, inLine, inDeadlines }: QueuedTask<Task>): void {
+    this.#queued.delete(task);
+    line.remove(inLine);
+    this.#deadlines.remove(inDeadlines);
   }
 }

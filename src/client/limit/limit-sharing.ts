@@ -4,6 +4,8 @@
  *   a busy process                 the limit divided by the number of busy processes
  *   an idle or waking process      the limit divided by the number of all processes
  *
+ * A new process cannot know how many others are starting with it. It takes little until it has been counted: see START_STEPS.
+ *
  * Hits make a process busy too (see activity.pure.ts), because they turn into loads when the cache goes down. The busy
  * processes together keep to the limit. If idle ones wake while the cache is down, they can add as much again.
  *
@@ -21,6 +23,7 @@ import {
   type FeedSources,
   ProcessCountEstimate,
   type ProcessCounting,
+  type Timer,
   type TimeSource,
 } from '../../engines/index.js';
 import type { Reporter } from '../observe/reporter.js';
@@ -31,7 +34,16 @@ import type { LoaderGroup, LoadQueue } from './loader-group.js';
  * may find the state there. Increase the number in the symbol's name whenever you change `ProcessShare` or a type that
  * it uses.
  */
-const SHARES: unique symbol = Symbol.for('nuthatch.processShares.3');
+const SHARES: unique symbol = Symbol.for('nuthatch.processShares.4');
+
+/**
+ * A new process assumes at least this many processes, for at most this long. The first step ends with the first count, and the
+ * second once the others have had time to be counted too. The times apply if no server answers.
+ */
+const START_STEPS = [
+  { processes: Number.MAX_SAFE_INTEGER, ms: 250 },
+  { processes: 10, ms: 1_750 },
+] as const;
 
 /** The state that is shared by the caches of one process that have the same servers, prefix and groups. */
 interface ProcessShare {
@@ -43,10 +55,16 @@ interface ProcessShare {
   counter: ProcessCounting | undefined;
   /** The number of hits of all members at the last poll. A process that has just started counts as in use. */
   hits: number | undefined;
+  /** The index in START_STEPS, or its length once the process has started. */
+  step: number;
+  stepTimer: Timer | undefined;
 }
 
 interface SharedGroup {
   readonly queue: LoadQueue;
+  readonly cap: number;
+  /** The number of processes by which the limit is divided, unless this one is starting. */
+  processes: number;
   readonly all: ProcessCountEstimate;
   busy: ProcessCountEstimate;
 }
@@ -82,6 +100,8 @@ export class LimitSharing {
       members: [],
       counter: undefined,
       hits: undefined,
+      step: -1,
+      stepTimer: undefined,
     };
     shares.set(id, share);
     for (const [channel, group] of groups) {
@@ -98,10 +118,12 @@ export class LimitSharing {
           if (shared === undefined) return;
           shared.all.recordCount(counts.all, time.now());
           shared.busy.recordCount(counts.busy, time.now());
-          groups.get(channel)?.setProcesses((isBusy ? shared.busy : shared.all).size);
+          shared.processes = (isBusy ? shared.busy : shared.all).size;
+          divide(share, time, isBusy ? START_STEPS.length : 1);
         },
         onWake: () => {
-          for (const [channel, { all }] of share.groups) groups.get(channel)?.setProcesses(all.size);
+          for (const group of share.groups.values()) group.processes = group.all.size;
+          divide(share, time);
         },
         onThaw: () => {
           for (const group of share.groups.values()) group.busy = new ProcessCountEstimate(1);
@@ -112,16 +134,22 @@ export class LimitSharing {
             busy.recordOutage();
           }
         },
-        onRefused: (error) => reporter.cacheError('fleet', undefined, error),
+        onRefused: (error) => {
+          divide(share, time, START_STEPS.length);
+          reporter.cacheError('fleet', undefined, error);
+        },
       });
     const member: Member = { subscribe, countHits };
     share.members.push(member);
+    divide(share, time);
     subscribeNewest(share);
     this.#leave = () => {
       const index = share.members.indexOf(member);
       share.members.splice(index, 1);
       if (index === share.members.length) subscribeNewest(share);
-      if (share.members.length === 0) shares.delete(id);
+      if (share.members.length > 0) return;
+      divide(share, time, START_STEPS.length);
+      shares.delete(id);
     };
   }
 
@@ -131,8 +159,27 @@ export class LimitSharing {
   }
 }
 
-function sharedGroupOf({ queue, options: { processes } }: LoaderGroup): SharedGroup {
-  return { queue, all: new ProcessCountEstimate(processes), busy: new ProcessCountEstimate(processes) };
+function sharedGroupOf({ queue, options: { cap, processes } }: LoaderGroup): SharedGroup {
+  return {
+    queue,
+    cap,
+    processes,
+    all: new ProcessCountEstimate(processes),
+    busy: new ProcessCountEstimate(processes),
+  };
+}
+
+/** Sets the share of each group, after advancing to at least this step of the start. */
+function divide(share: ProcessShare, time: TimeSource, step = 0): void {
+  if (step > share.step) {
+    share.step = step;
+    share.stepTimer?.cancel();
+    const ms = START_STEPS.at(step)?.ms;
+    if (ms !== undefined) share.stepTimer = time.later(() => divide(share, time, step + 1), ms, false);
+  }
+  const least = START_STEPS.at(share.step)?.processes ?? 1;
+  for (const { queue, cap, processes } of share.groups.values())
+    queue.setShare(cap, Math.max(least, processes), time.now());
 }
 
 function isInUse(share: ProcessShare): boolean {

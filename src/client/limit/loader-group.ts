@@ -138,6 +138,12 @@ export class LoaderGroup implements PermitGroup {
     return queued === 0 && running < share;
   }
 
+  /** True if a new load would have to wait, although other processes may have room. */
+  get isCrowded(): boolean {
+    this.beforeLoad?.();
+    return this.queue.isFull && this.queue.share < this.options.cap;
+  }
+
   leave(state: PermitState): void {
     if (state === 'paused') {
       this.queue.endPaused(this.#time.now());
@@ -165,10 +171,6 @@ export class LoaderGroup implements PermitGroup {
       if (this.queue.resume({ begin, expire: ignore }) === 'run') run();
       else this.#countQueued();
     });
-  }
-
-  setProcesses(processes: number): void {
-    this.queue.setShare(this.options.cap, Math.max(1, processes), this.#time.now());
   }
 
   stats(): LoaderGroupStats {

@@ -9,7 +9,7 @@
  */
 
 import { type Answer, EARLY_LEASE_MS } from '../../engines/index.js';
-import { type IsRefreshDue, mayRefreshEarly } from '../freshness/early-refresh.pure.js';
+import { type IsRefreshDue, mayRefreshAlong, mayRefreshEarly } from '../freshness/early-refresh.pure.js';
 import { readAnswer, type Stored } from '../values/stored-value.js';
 import type { GetOrLoad } from './get-or-load.js';
 import type { LoadLease } from './lease-holder.js';
@@ -111,7 +111,7 @@ export class EarlyRefreshes {
   async #refresh(load: Load<Caller>, timing: Timing, serveHit: () => void): Promise<void> {
     const batch = batchOf(load.request);
     batch?.readSent(timing.mode);
-    const grant = await this.#askToRefresh(load.key, mayRefreshEarly);
+    const grant = await this.#askToRefresh(load.key, batch === undefined ? mayRefreshEarly : mayRefreshAlong);
     const reloading = grant && this.#reload(load, timing, grant, serveHit);
     batch?.readFinished(timing.mode);
     const hasFailed = await reloading;

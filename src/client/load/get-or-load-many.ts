@@ -5,7 +5,7 @@
  */
 
 import { KeysFailed } from '../batch/keys-failed.js';
-import { keyAsString, uncheckedNameOf } from '../keys/key-names.js';
+import { checkedNameOf, keyAsString, uncheckedNameOf } from '../keys/key-names.js';
 import type { LocalValues } from '../near/local-values.js';
 import type { Outcome } from '../observe/outcomes.js';
 import { throwIfAborted } from './abort-callers.js';
@@ -53,12 +53,21 @@ export async function getOrLoadMany(
       if (hit === undefined) misses.push({ name, key, report, options, input: at });
       else {
         results.values[at] = hit;
-        ladder.countHit(name, key, report, options, near?.isRefreshDue);
+        ladder.countHit(name, key, undefined, options, near?.isRefreshDue);
       }
     } catch (error) {
       results.errors.set(keys[at], error);
     }
   }
+  if (near !== undefined && beginsRefresh(near, request, misses)) {
+    // Only the server can start a refresh, so all keys go there, in order to be refreshed together.
+    results.forEachValue((key, at) => {
+      const name = uncheckedNameOf(prefix, key);
+      near.uncountHit(name);
+      results.values[at] = undefined;
+      misses.push({ name, key, report, options, input: at });
+    });
+  } else if (report !== undefined) results.forEachValue((key) => report('near', key));
   for (let at = 0; at < misses.length; at += KEYS_AT_ONCE) {
     throwIfAborted(signal);
     const chunk = misses.slice(at, at + KEYS_AT_ONCE);
@@ -71,6 +80,14 @@ export async function getOrLoadMany(
   throw new KeysFailed(results.errors, values);
 }
 
+/** Returns true if one of the keys has missed the near cache because it is due for a refresh, and tells the batch so. */
+function beginsRefresh(near: LocalValues, request: LoadRequest, misses: readonly Read<number>[]): boolean {
+  const freshness = batchOf(request)?.freshness;
+  if (freshness === undefined || !request.options.earlyRefresh || request.within !== undefined) return false;
+  freshness.isRefreshing = misses.some(({ name }) => near.isLoadDue(name));
+  return freshness.isRefreshing;
+}
+
 /** Reads the keys from the server together, except for those that first wait for a confirmation. */
 function descendAll(
   ladder: Ladder,
@@ -80,6 +97,7 @@ function descendAll(
   results: Results,
 ): void {
   const together: KeyCaller[] = [];
+  const isRefreshing = request.within === undefined && batchOf(request)?.freshness.isRefreshing;
   let areSent = false;
   const kind: ReadKind<number, unknown> = {
     reader: 'getOrLoad',
@@ -92,7 +110,9 @@ function descendAll(
   };
   for (const read of reads) {
     try {
-      const result = ladder.descend(kind, read);
+      const result = isRefreshing
+        ? kind.fromServer(checkedNameOf(read.name, read.key), read)
+        : ladder.descend(kind, read);
       // If the key turns out to be deleted, it still joins the same call of the loader.
       if (result !== atServer) batchOf(request)?.waitFor(results.take(read.input, result));
     } catch (error) {
@@ -113,6 +133,12 @@ class Results {
   constructor(keys: readonly string[]) {
     this.#keys = keys;
     this.values = new Array(keys.length).fill(undefined);
+  }
+
+  /** Visits the keys that have a value so far. */
+  forEachValue(visit: (key: string, at: number) => void): void {
+    for (let at = 0; at < this.values.length; at++)
+      if (this.values[at] !== undefined) visit(keyAsString(this.#keys[at]), at);
   }
 
   /** Calls `begin`, and resolves when the given number of callers have received their value or error. */

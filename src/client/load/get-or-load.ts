@@ -7,7 +7,7 @@
  * The answer of the server decides what happens:
  *
  *   a hit                            Return the value. If it will soon become stale, one caller refreshes it (early-refreshes.ts).
- *   a load lease for a missing key   Run the loader (run-loader.ts), and store its result (fills.ts).
+ *   a load lease for a missing key   Run the loader (run-loader.ts), and store its result (fills.ts). If the group is full, see group-turns.ts.
  *   no answer                        Bypass the cache: run the loader once for all callers, and do not store its result.
  *   the server may be behind         The same, but its value stands in if the loader fails (fallbacks.ts).
  *   anything else                    miss.ts waits for other processes and applies the grace periods. It may end in one of the above.
@@ -20,6 +20,7 @@
  * handled, because that is when its key joins the next call of the loader.
  */
 
+import type { RandomSource } from '../../base/index.js';
 import {
   type Answer,
   atIterationEnd,
@@ -35,7 +36,9 @@ import { mayCallApplication, readAnswer, type Stored } from '../values/stored-va
 import { throwIfAborted } from './abort-callers.js';
 import { BlockedCallers } from './blocked-callers.js';
 import { EarlyRefreshes } from './early-refreshes.js';
+import { markFailure } from './failure-marks.js';
 import { Fallbacks } from './fallbacks.js';
+import { GroupTurns } from './group-turns.js';
 import { joinLoad } from './join-load.js';
 import type { LoadLease } from './lease-holder.js';
 import { lineageOfHit } from './lineage.pure.js';
@@ -72,10 +75,12 @@ export class GetOrLoad {
   leaseRequestsInFlight = 0;
   readonly #cache: LoadServices;
   readonly #fallbacks: Fallbacks;
+  readonly #turns: GroupTurns;
 
   constructor(cache: LoadServices) {
     this.#cache = cache;
     this.#fallbacks = new Fallbacks(cache);
+    this.#turns = new GroupTurns(cache);
     const runAlone = (load: Load<Caller>): Promise<void> =>
       this.#track(load, () => this.bypass(load, 'bypassed'));
     this.results = new LoadResults(cache, (load) => this.#startAgain(load), runAlone);
@@ -147,9 +152,17 @@ export class GetOrLoad {
 
   /** Runs the loader while the callers wait, and stores its result if the server has granted a load lease. */
   load(load: Load<Caller>, answer: Answer, previous?: Previous): Promise<void> {
-    const { leases, reporter } = this.#cache;
-    reporter.counts.misses++;
+    const { dispatcher, leases, reporter } = this.#cache;
     const lease = leases.accept(load.key, answer);
+    // With a value to fall back to, no other process runs its loader or fails because it has waited too long.
+    const turn = lease === undefined || previous?.isFallback ? undefined : this.#turns.join(load);
+    if (turn !== undefined) {
+      // Without the mark, the waiting processes would take the release for an invalidation, and soon stop waiting.
+      markFailure(dispatcher, load.key);
+      void lease?.release();
+      return new Miss(this, this.#cache, load).askInTurn(turn);
+    }
+    reporter.counts.misses++;
     const loading = this.#runAndAnswer(load, 'refused', answer, lease, previous);
     if (lease !== undefined) batchOf(load.request)?.holdsLeaseDuring(loading);
     return loading;
@@ -286,7 +299,7 @@ export class GetOrLoad {
     // A read inside a loader has to reach the server, even if the near cache could serve it.
     else if (local.offerHit(load.key, stored, hit, sentMs, options))
       for (const caller of load.callers) caller.isFirst ||= !isNested(caller);
-    const isDue = options.earlyRefresh && refreshesEarly(hit.ms, hit.loadMs, random);
+    const isDue = options.earlyRefresh && refreshesNow(load.request, hit, random);
     if (isDue) this.earlyRefreshes.start(load, stored, hit.ms);
     this.results.resolve(load, ending, stored, isDue ? 'shared' : 'exclusive');
   }
@@ -363,6 +376,10 @@ export class GetOrLoad {
       }
     });
   }
+}
+
+function refreshesNow(request: LoadRequest, { ms, loadMs }: HitAnswer, random: RandomSource): boolean {
+  return batchOf(request)?.freshness.refreshes(ms, loadMs, random) ?? refreshesEarly(ms, loadMs, random);
 }
 
 function isNested({ request }: Caller): boolean {

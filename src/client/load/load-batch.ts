@@ -18,6 +18,7 @@ import { types } from 'node:util';
 import type { Duration } from '../../base/index.js';
 import { ClientError, shown, warnOnce } from '../../engines/index.js';
 import { asMap, type ByKey } from '../batch/by-key.js';
+import { BatchFreshness } from '../freshness/batch-freshness.pure.js';
 import { batchKeyOf, type Key } from '../keys/key-names.js';
 import type { LoadPermit } from '../limit/load-permit.js';
 import type { LoadPriority } from '../limit/load-priority.js';
@@ -83,6 +84,7 @@ type BatchLoader = (keys: readonly string[], context: LoadManyContext) => unknow
 const endOfTick = Promise.resolve();
 
 export class LoadBatch {
+  readonly freshness = new BatchFreshness(MAX_KEYS_PER_LOAD);
   readonly #loader: BatchLoader;
   /** The number of reads that are still waiting for the server's reply, by the mode of the loads that may follow. */
   readonly #reads = { foreground: 0, background: 0 };
@@ -152,7 +154,7 @@ export class LoadBatch {
 }
 
 /** Returns the batch of a `getOrLoadMany` request, or undefined for a `getOrLoad` request. */
-export function batchOf({ loader }: LoadRequest): LoadBatch | undefined {
+export function batchOf({ loader }: Partial<Pick<LoadRequest, 'loader'>>): LoadBatch | undefined {
   return loader instanceof LoadBatch ? loader : undefined;
 }
 

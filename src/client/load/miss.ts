@@ -24,6 +24,7 @@ import {
   type FailedAnswer,
   type HitAnswer,
   hasNoRoom,
+  type LoadShed,
   type ReadMode,
 } from '../../engines/index.js';
 import { type GracePeriods, maxWaitMs, servesIfError } from '../freshness/stale-values.pure.js';
@@ -32,6 +33,7 @@ import { noteUnreadable } from '../values/unreadable-reports.js';
 import { MAX_AWAITED_LOADS } from './contended-keys.pure.js';
 import { hasFailureMark } from './failure-marks.js';
 import type { GetOrLoad } from './get-or-load.js';
+import type { Turn } from './group-turns.js';
 import { batchOf } from './load-batch.js';
 import { type Caller, gracePeriodsOf, type LoadRequest, modeOf, withSoftTimeout } from './load-request.js';
 import type { LoadServices } from './load-services.js';
@@ -54,7 +56,7 @@ export class Miss {
   readonly #load: Load<Caller>;
   readonly #grace: GracePeriods;
   /** The start of the `waitTimeout` period. */
-  readonly #startMs: number;
+  #startMs: number;
   /** When the latest read was sent, and the value of `LoadWaiters.sequence` before that. */
   #sentMs: number;
   #sequence: number;
@@ -121,6 +123,23 @@ export class Miss {
     return this.#obtain(() =>
       forced.markStaleAndAsk(load.key, () => this.#ask(), load.request.outer !== undefined),
     );
+  }
+
+  /** Starts with the wait for a place in the loader group. A load that is shed asks too, since another process may have had room. */
+  async askInTurn(turn: Turn): Promise<void> {
+    const { dispatcher, time, waiters } = this.#cache;
+    const load = this.#load;
+    this.#hasWaited = true;
+    await turn.admitted.then(
+      () => (load.admission = 'urgent'),
+      (error: LoadShed) => (load.admission = error),
+    );
+    this.#sequence = waiters.sequence;
+    this.#startMs = this.#sentMs = time.now();
+    if (!dispatcher.isBypassed(load.key)) return this.#obtain(() => this.#ask(), turn);
+    const bypassed = this.#steps.bypass(load, 'unanswered');
+    turn.leave();
+    return bypassed;
   }
 
   /** Starts with a hit that could not be decoded. */
@@ -230,7 +249,7 @@ export class Miss {
   }
 
   /** Handles the answer of an exchange, for which a batch waits. If there is no answer, the load bypasses the cache. */
-  async #obtain(exchange: Exchange): Promise<void> {
+  async #obtain(exchange: Exchange, turn?: Turn): Promise<void> {
     let batch = batchOf(this.#load.request);
     batch?.readSent();
     const finish = (): void => {
@@ -246,6 +265,7 @@ export class Miss {
       return this.#steps.bypassAfterError(this.#load, error);
     } finally {
       finish();
+      turn?.leave();
     }
   }
 }

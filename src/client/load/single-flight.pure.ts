@@ -64,8 +64,8 @@ export class Load<Caller extends LoadCaller<Caller>> {
   hasLostOwner = false;
   /** True if the result is only for the owner, so that nobody can join. */
   isPrivate = false;
-  /** How the load enters its loader group. It is urgent if its callers have already waited for a load that was abandoned. */
-  admission: 'normal' | 'urgent' | 'unlimited' = 'normal';
+  /** How the load enters its loader group. It is urgent if its callers have already waited for a turn or an abandoned load. An error sheds it. */
+  admission: 'normal' | 'urgent' | 'unlimited' | Error = 'normal';
   /** True while the callers are waiting for a loader. The code that runs the load sets this field and the next three. */
   isLoading = false;
   /** True if a loader is among the first callers. */

@@ -173,6 +173,11 @@ export class LocalValues {
     return this.#table.has(key, this.#clock.now());
   }
 
+  /** Returns whether the key's value is due for an early refresh. */
+  isLoadDue(key: string): boolean {
+    return this.#table.isLoadDue(key, this.#clock.now());
+  }
+
   /** Counts a read before it is sent to the server. Returns the current time, or 0 if the value will not be kept. */
   askedAt(key: string): number {
     this.#misses++;

@@ -19,6 +19,8 @@ const ANSWER_MS = 1_000;
 const ANSWER = Object.freeze({ deadlineMs: ANSWER_MS, decode: utf8Text });
 /** After a server has refused the subscriptions of busy-periods.ts, they are tried again after this time. */
 const REFUSAL_MS = 600_000;
+/** About this many processes announce that they have joined or woken, if all do so at once. */
+const ANNOUNCERS = 32;
 const MESSAGE = /^(joined|busy) (\d{1,15})$/;
 
 /** The state of this process. It outlives each subscriber, because a former primary can become the primary again. */
@@ -129,7 +131,8 @@ export class GroupSubscriber {
       // Counting also works for a user who may use only the channels of the groups.
       this.#connection.subscribe(own.name, ANSWER_MS).catch(() => {});
       this.#hasJoined = true;
-      await Promise.all([this.#announce('joined'), this.#ask()]);
+      await this.#ask();
+      await this.#announce('joined');
     } catch (error) {
       // If the connection was lost, this method runs again after the reconnect.
       if (this.#connection.state !== 'ready' || !(error instanceof ClientError)) return;
@@ -172,12 +175,12 @@ export class GroupSubscriber {
     const announces = isDue && !activity.isIdle(askedMs);
     if (announces) this.#isWakingUnannounced = false;
     await this.#renewPeriods(period);
-    if (announces) this.#announce('busy').catch(() => {});
     const channels = this.#channels;
     const subscribers = await this.#countSubscribers(channels.flatMap((one) => channelsToCount(one, period)));
     const byChannel = new Map(channels.map((one) => [one, processCountsOf(subscribers, one, period)]));
     // A count that had to subscribe first can be overtaken by a later one.
     if (askedMs >= (this.count?.askedMs ?? 0)) this.count = { askedMs, byChannel };
+    if (announces) this.#announce('busy').catch(() => {});
     this.#process.onChange();
   }
 
@@ -198,7 +201,10 @@ export class GroupSubscriber {
     }
   }
 
-  #announce(kind: 'joined' | 'busy'): Promise<unknown> {
+  /** Each message reaches every process, so among many processes only a few send one. It makes all of them count again. */
+  async #announce(kind: 'joined' | 'busy'): Promise<unknown> {
+    const processes = this.count?.byChannel.get(this.#channels[0])?.all ?? 0;
+    if (Math.random() * processes > ANNOUNCERS) return;
     const nowMs = Math.floor(this.#process.sharedNow());
     this.#process.clock.recordAnnouncement(nowMs, this.#time.now());
     return Promise.all(

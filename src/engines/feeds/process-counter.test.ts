@@ -64,10 +64,11 @@ async function subscribes(peer: FakePeer): Promise<string> {
   return own;
 }
 
-/** Answers the announcement of a process, and its subscription to the channel of the processes that report their activity. */
-async function announces(peer: FakePeer): Promise<void> {
-  await answers(peer, 'PUBLISH', ':1\r\n');
+/** Answers the subscription to the channel of the processes that report their activity, the first count, and the announcement. */
+async function joins(peer: FakePeer, processes: number): Promise<void> {
   await answers(peer, 'SUBSCRIBE', SUBSCRIBED);
+  await answers(peer, 'PUBSUB', counted(processes));
+  await answers(peer, 'PUBLISH', ':1\r\n');
 }
 
 /** Advances the time until the next command arrives. The steps are small, so that the command does not time out. */
@@ -81,13 +82,23 @@ async function asksAgain(peer: FakePeer, time: ManualTime): Promise<void> {
 test('a process subscribes, announces itself, and asks for the number of subscribers', async () => {
   await withCounter(async ({ peer, time, counts }) => {
     await subscribes(peer);
-    await announces(peer);
-    await answers(peer, 'PUBSUB', counted(3));
+    await joins(peer, 3);
     await eventually(() => counts.length === 1, 'the number was reported');
-    time.advance(2_000);
+    await asksAgain(peer, time);
     await answers(peer, 'PUBSUB', counted(2));
     await eventually(() => counts.length === 2, 'the next number was reported');
     assert.deepEqual(counts, [3, 2]);
+  });
+});
+
+test('among very many processes, a new one does not make all others count again', async () => {
+  await withCounter(async ({ peer, time, counts }) => {
+    await subscribes(peer);
+    await answers(peer, 'SUBSCRIBE', SUBSCRIBED);
+    await answers(peer, 'PUBSUB', counted(1e15));
+    await eventually(() => counts.length === 1, 'the number was reported');
+    await asksAgain(peer, time);
+    assert.equal((await peer.request())[0], 'PUBSUB');
   });
 });
 
@@ -95,8 +106,7 @@ test('after a reconnect, a process subscribes only when the server has dropped i
   await withCounter(
     async ({ server, peer, time, counts }) => {
       const own = await subscribes(peer);
-      await announces(peer);
-      await answers(peer, 'PUBSUB', counted(2));
+      await joins(peer, 2);
       await eventually(() => counts.length === 1, 'the number was reported');
       peer.close();
       const accepted = server.peer();
@@ -113,8 +123,7 @@ test('after a reconnect, a process subscribes only when the server has dropped i
       }
       await answers(next, 'PUBSUB', oldSubscriptions(0));
       assert.equal(await subscribes(next), own);
-      await announces(next);
-      await answers(next, 'PUBSUB', counted(3));
+      await joins(next, 3);
       await eventually(() => counts.length === 5, 'the number was reported');
       assert.deepEqual(counts, [2, UNKNOWN, 2, 3, 3]);
     },
@@ -138,8 +147,7 @@ test('a process counts although it may not subscribe to a channel of its own', a
   await withCounter(async ({ peer, counts, refused }) => {
     await answers(peer, 'SUBSCRIBE', SUBSCRIBED);
     await answers(peer, 'SUBSCRIBE', '-NOPERM no channels\r\n');
-    await announces(peer);
-    await answers(peer, 'PUBSUB', counted(2));
+    await joins(peer, 2);
     await eventually(() => counts.length === 1, 'the number was reported');
     assert.deepEqual(refused, []);
   });
@@ -155,8 +163,7 @@ test('subscribing is retried after a timeout and after a temporary error', async
       await answers(peer, 'SUBSCRIBE', '-BUSY running a script\r\n');
       await asksAgain(peer, time);
       await subscribes(peer);
-      await announces(peer);
-      await answers(peer, 'PUBSUB', counted(1));
+      await joins(peer, 1);
       await eventually(() => counts.length === 1, 'the number was reported');
       assert.deepEqual(refused, []);
     },
@@ -172,8 +179,7 @@ test('a denial is reported once, and counting starts when the user has gained th
         await asksAgain(peer, time);
       }
       await subscribes(peer);
-      await announces(peer);
-      await answers(peer, 'PUBSUB', counted(2));
+      await joins(peer, 2);
       await eventually(() => counts.length === 1, 'the number was reported');
       assert.equal(refused.length, 1);
     },

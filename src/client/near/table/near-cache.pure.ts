@@ -156,6 +156,13 @@ export class NearCache<H extends {}> {
     return slot !== undefined && nowMs < this.freshEnds[slot];
   }
 
+  /** Returns true if the key has a fresh entry that a loader should refresh, or has been told to. This changes nothing. */
+  isLoadDue(key: string, nowMs: number): boolean {
+    const slot = this.index.get(key);
+    if (slot === undefined || this.needsLoad[slot] === 0 || nowMs >= this.freshEnds[slot]) return false;
+    return nowMs >= this.refreshAts[slot] || this.refreshAts[slot] === this.freshEnds[slot];
+  }
+
   /** Returns the handle of a key's entry, even if it has expired. This does not count as a hit either. */
   peek(key: string): H | undefined {
     const slot = this.index.get(key);
