@@ -3,11 +3,10 @@ import assert from 'node:assert/strict';
 import { test } from 'vitest';
 import { testRule } from '#test/sim/mutants/rule.testkit.js';
 import { graceMs, lifeOf, type NodeId, type TopologyChange } from '../topology/index.js';
-import type { AgentEvent } from './agent-events.js';
-import { AgentWorld, TestAgent, TICK_MS } from './agents.testkit.js';
+import { AgentWorld, TICK_MS } from './agents.testkit.js';
 import { registerTiming } from './consensus/options.js';
 import { prepareExitNotice } from './lease/exit-notice.js';
-import { LEASE, nodeOf } from './topology.testkit.js';
+import { LEASE } from './topology.testkit.js';
 
 function propose(world: AgentWorld, by: NodeId, change: TopologyChange): void {
   const { agent, outbox } = world.node(by);
@@ -31,27 +30,6 @@ function addToInSyncSet(world: AgentWorld, node: NodeId): void {
   const replica = lifeOf(self);
   propose(world, node, { kind: 'replica-in-sync', shard, epoch, replica, syncVersion, reason: 'a test' });
 }
-
-testRule(
-  'too-old-node-counts',
-  'a node of the previous release can join, but an older one is only reported',
-  () => {
-    const world = new AgentWorld();
-    const { agent, outbox } = world.node('n01');
-    const reported = new Set<string>();
-    outbox.note = (_, event?: AgentEvent) => {
-      if (event?.kind === 'node-too-old') reported.add(`${event.node} at ${event.address}`);
-    };
-    for (const self of [nodeOf('n04', '1-9f3a01c201'), nodeOf('n05', '1-9f3a01c202')])
-      world.nodes.set(self.node, new TestAgent(world, self, undefined));
-    world.run(10_000);
-    assert.deepEqual(
-      agent.committed?.nodes.map(({ node }) => node),
-      ['n01', 'n02', 'n03', 'n05'],
-    );
-    assert.deepEqual([...reported], ['n04 at n04:1']);
-  },
-);
 
 testRule('reports-wait', 'after an exit notice, a replica takes over without waiting for any timer', () => {
   const world = new AgentWorld();

@@ -17,7 +17,6 @@ import {
   graceMs,
   isAfterRecovery,
   isRefusal,
-  isTooOld,
   type NodeId,
   type NodeLife,
   type Refusal,
@@ -29,7 +28,7 @@ import {
   type TopologyDiff,
   type TopologyNode,
 } from '../topology/index.js';
-import { noteEvent, noteProposal } from './agent-events.js';
+import { noteProposal } from './agent-events.js';
 import type { AgentMessage, AgentOptions, AgentOutbox, ClockReading } from './agent-options.js';
 import { EmbeddedRegister, type RegisterRole } from './consensus/consensus.js';
 import type { PositionedValue, ProposalOutcome } from './consensus/messages.js';
@@ -352,38 +351,15 @@ export class ClusterAgent {
     return cluster !== undefined && this.clusterId !== undefined && cluster !== this.clusterId;
   }
 
-  /** Returns false if the message must be ignored because its sender is too old, or it or this node has a duplicate. */
+  /** Returns false if the message must be ignored because its sender or this node has a duplicate. */
   protected admits(from: NodeLife, message: AgentMessage, outbox: AgentOutbox): boolean {
     if (this.hasEnded) return false;
     // The sender of a notice is not a node.
     if (message.kind === 'lease/exit') return true;
-    if (!this.worksWith(from)) {
-      this.#noteTooOld(from.node, message, outbox);
-      return false;
-    }
     const isSwim = isSwimMessage(message);
     this.#duplicates.observe(isSwim ? [from, ...message.news] : [from], outbox);
     if (this.hasEnded) this.#membership.leave(outbox);
     return !this.hasEnded && (isSwim || this.#duplicates.isTrusted(from));
-  }
-
-  /** To ignore a node is always safe, because the protocols tolerate the loss of any message. */
-  protected worksWith(other: NodeLife): boolean {
-    return !isTooOld(other);
-  }
-
-  /** A node that joins lists its own address in its first message. The address of a member is in the topology. */
-  #noteTooOld(node: NodeId, message: AgentMessage, outbox: AgentOutbox): void {
-    const known = [
-      ...(isSwimMessage(message) ? message.news : []),
-      ...(this.#register.accepted?.nodes ?? []),
-    ];
-    const found = known.find((one) => one.node === node);
-    noteEvent(outbox, {
-      kind: 'node-too-old',
-      node,
-      ...(found && { address: addressText(found.host, found.port) }),
-    });
   }
 
   // -- between the state machines

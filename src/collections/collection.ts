@@ -23,6 +23,7 @@ import {
   MIN_SLOT_BITS,
   NODE_BYTES,
   REMOVED,
+  ROOT_AT,
   recordBytes,
   SEED_AT,
   SLOT_BITS_AT,
@@ -30,7 +31,7 @@ import {
   USED_SLOTS_AT,
 } from './format.js';
 import { Records } from './records.js';
-import { ScoreTree } from './score-tree.js';
+import { ScoreTree, shiftLinks } from './score-tree.js';
 
 /** The shares of the slots that may be used: at most, at most in a new index, and at least by live members. */
 const MAX_LOAD = 3 / 4;
@@ -58,6 +59,9 @@ const HASHES_PER_POSITION = 2 ** (32 - MAX_SLOT_BITS);
 const CURSOR_RANGES = 2 ** (CURSOR_BITS - MAX_SLOT_BITS);
 /** The seed of a collection is added as the salt. */
 const nameHash = new KeyHash(0, 0);
+const INDEXED_AT_ONCE = 256;
+const homes = /* @__PURE__ */ new Int32Array(INDEXED_AT_ONCE);
+const words = /* @__PURE__ */ new Int32Array(INDEXED_AT_ONCE);
 const movedRecords = /* @__PURE__ */ Block.ofLength(SMALL_BYTES);
 
 export class Collection {
@@ -105,11 +109,18 @@ export class Collection {
   openCopy(source: Collection, members: number, roomBytes: number): this {
     const { kind, seed, count } = source;
     this.openEmpty(kind, seed, count + members, source.#liveBytes + roomBytes);
-    const moved = kind === Kind.SORTED_SET ? new Int32Array(Math.ceil(source.end / NODE_BYTES)) : undefined;
     const end = this.firstRecord + source.#liveBytes;
-    this.#copyRecords(source, moved);
-    this.#indexRecords(end);
-    if (moved !== undefined) this.order.relink(source.order, moved);
+    if (source.#liveBytes === source.recordBytes) {
+      source.bytes.read(source.firstRecord, source.recordBytes, this.bytes.block, this.firstRecord);
+      this.#indexRecords(end, kind === Kind.SORTED_SET ? this.firstRecord - source.firstRecord : 0);
+      const root = source.bytes.int32(ROOT_AT);
+      if (root !== 0) this.bytes.setInt32(ROOT_AT, root + this.firstRecord - source.firstRecord);
+    } else {
+      const moved = kind === Kind.SORTED_SET ? new Int32Array(Math.ceil(source.end / NODE_BYTES)) : undefined;
+      this.#copyRecords(source, moved);
+      this.#indexRecords(end, 0);
+      if (moved !== undefined) this.order.relink(source.order, moved);
+    }
     this.count = count;
     this.bytes.setInt32(END_AT, end);
     this.bytes.setInt32(COUNT_AT, count);
@@ -133,15 +144,30 @@ export class Collection {
     bytes.read(from, end - from, block, to);
   }
 
-  #indexRecords(end: number): void {
+  /**
+   * Hashes many names before it looks for their slots, so that the CPU can wait for several misses of its cache at once.
+   *
+   * @param shift Is added to the links of a sorted set whose records have all moved by this much.
+   */
+  #indexRecords(end: number, shift: number): void {
     const { records, seed } = this;
     const { block } = this.bytes;
-    for (let record = this.firstRecord; record < end; record = records.end) {
-      records.read(record);
-      const hash = nameHash.hash(block, records.nameAt, records.nameLength, seed);
-      let slot = this.#homeOf(hash);
-      while (block.view.getInt32(this.#offsetOf(slot), true) !== EMPTY) slot++;
-      block.view.setInt32(this.#offsetOf(slot), slotFor(record, hash), true);
+    const { view } = block;
+    const mask = (1 << this.#slotBits) - 1;
+    for (let record = this.firstRecord; record < end; ) {
+      let count = 0;
+      for (; count < INDEXED_AT_ONCE && record < end; count++, record = records.end) {
+        records.read(record);
+        const hash = nameHash.hash(block, records.nameAt, records.nameLength, seed);
+        homes[count] = hash & mask;
+        words[count] = slotFor(record, hash);
+        if (shift !== 0) shiftLinks(view, record, shift);
+      }
+      for (let i = 0; i < count; i++) {
+        let slot = homes[i];
+        while (view.getInt32(HEADER_BYTES + SLOT_BYTES * slot, true) !== EMPTY) slot = (slot + 1) & mask;
+        view.setInt32(HEADER_BYTES + SLOT_BYTES * slot, words[i], true);
+      }
     }
   }
 

@@ -278,3 +278,11 @@ export class ScoreTree {
 function opposite(side: number): number {
   return side === LEFT ? RIGHT : LEFT;
 }
+
+/** Corrects the links of a record after all records of its tree have moved by the same distance. */
+export function shiftLinks(view: DataView, record: number, shift: number): void {
+  const left = view.getInt32(record + LEFT, true);
+  const right = view.getInt32(record + RIGHT, true);
+  view.setInt32(record + LEFT, left && left + shift, true);
+  view.setInt32(record + RIGHT, right && right + shift, true);
+}

@@ -156,6 +156,12 @@ export class ReplyWriter {
   }
 
   double(value: number): void {
+    // Most scores are times or counts, whose digits need no string.
+    if (Number.isSafeInteger(value) && value > 0) {
+      if (this.protocol === 3) this.#header(COMMA, value);
+      else this.#headerAt(this.bulkHeader(digitCount(value)) - 1, LF, value);
+      return;
+    }
     const text = formatDouble(value);
     if (this.protocol === 3) this.#line(COMMA, text);
     else this.bulkText(text);
@@ -359,6 +365,11 @@ export function formatDouble(value: number): string {
   if (value === 0) return Object.is(value, -0) ? '-0' : '0';
   if (Number.isSafeInteger(value)) return String(value);
   if (Number.isInteger(value) && Math.abs(value) <= 2 ** 62) return String(BigInt(value));
+  const size = Math.abs(value);
+  if (size >= 1e-3 && !Number.isInteger(value)) {
+    const plain = String(value);
+    if (size < 1e4 || plain.length - plain.indexOf('.') <= 7) return plain;
+  }
   const scientific = value.toExponential();
   const [mantissa, exponentText] = scientific.split('e');
   const digits = mantissa.replace(/\D/g, '');

@@ -12,7 +12,7 @@ import type { MemoryReturn } from './memory-return.js';
 import type { Latency } from './observe/latency.js';
 import type { Stats } from './observe/stats.js';
 
-const TICK_MS = 100;
+export const TICK_MS = 100;
 /** The pause between two slices. Timers cannot be shorter. */
 const GAP_MS = 1;
 /**
@@ -35,6 +35,7 @@ export interface CronNode {
   readonly tracking: { readonly table: Pick<TrackingTable, 'evictSurplus'> };
   readonly collections: Pick<OpenCollections, 'release'>;
   readonly memoryReturn: MemoryReturn;
+  readonly gate: { readonly member: { onNodeTick(): void } } | undefined;
   tickMs: number;
   beginEvent(session: undefined): void;
   endEvent(): void;
@@ -86,6 +87,7 @@ export class Cron {
     if (this.#ticks > 0 && lateMs > 0) node.latency.add('event-loop', lateMs);
     node.tickMs = nowMs;
     this.#ticks++;
+    node.gate?.member.onNodeTick();
     node.beginEvent(undefined);
     node.endWaits(nowMs);
     node.everyTick(nowMs);

@@ -1,6 +1,6 @@
 /** Starts and stops a node. After `drain` or `stop`, the node no longer keeps the process alive. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { dialsTls } from './bus/bus-security.js';
+import { BusSecurity, dialsTls } from './bus/bus-security.js';
 import type { FirstPlan, ResizeOptions } from './cluster/cluster-admin.js';
 import { busSettingsOf } from './cluster/cluster-options.js';
 import { joinCluster } from './cluster/join-cluster.js';
@@ -230,6 +230,7 @@ export async function startCacheNode(
   // This import is deferred so that other nodes do not load node:http.
   const http = resolved.httpPort < 0 ? undefined : new (await import('./http/http-port.js')).HttpPort(inside);
   const { port, member } = await joinCluster(inside);
+  listener.streams = member?.streams.bus;
   try {
     await http?.listen();
     inside.port = await listener.listen(port);
@@ -363,7 +364,9 @@ class Running implements RunningNode {
     this.#node.currentOptions = options;
     if (tls !== undefined) this.#listener.renewTls(tls);
     if (cluster === undefined) return;
-    this.#member?.agent.setSecurity(busSettingsOf(cluster, tls));
+    const settings = busSettingsOf(cluster, tls);
+    this.#member?.agent.setSecurity(settings);
+    this.#member?.streams.bus.setSecurity(new BusSecurity(settings));
     this.#member?.agent.onExitNotice?.();
   }
 

@@ -1,6 +1,6 @@
 /**
- * A queue that is processed for a limited time in each event loop iteration. A port between threads delivers all
- * waiting messages at once, so without this limit, clients and timers would have to wait for all of them.
+ * A queue that is processed for a limited time in each event loop iteration. One read can bring thousands of
+ * messages, so without this limit, clients and timers would have to wait for all of them.
  */
 
 /** The time per iteration for the messages of other nodes. The current message is always finished. */

@@ -201,6 +201,19 @@ export class Bodies {
     return value;
   }
 
+  /** The key, in the same object as the result of `valueOf`; undefined for a large entry. */
+  keyOf(ref: Ref): Span | undefined {
+    const words = this.#arena.wordsOf(ref);
+    const at = this.#arena.wordAt(ref);
+    const state = words[at + STATE];
+    if (state & LARGE) return undefined;
+    const key = this.#value;
+    key.block = this.#arena.blockOf(ref);
+    key.at = (at << 2) + headerBytes(state);
+    key.length = words[at + LENGTHS] & 0xffff;
+    return key;
+  }
+
   /** The last result of `valueOf` must not keep a dropped chunk alive. */
   forgetValue(): void {
     this.#value.block = NO_BLOCK;

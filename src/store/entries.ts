@@ -46,13 +46,12 @@ import {
 } from './layout.js';
 import { MAX_ARENA_BYTES, type PagesOptions, TABLE_PAGE } from './pages.js';
 import { S3Fifo } from './s3-fifo.js';
+import type { SparedKeys } from './spared-keys.js';
 
 const LONGEST = HEADER_MASK;
 /** Pages that tables and a half-filled class may need besides one large entry. */
 const SPARE_PAGES = 4;
 const SHAPE = HEADER_MASK | LARGE;
-/** This bounds the memory of `spared`, and the number of entries that one eviction passes over. */
-const MAX_SPARED_KEYS = 65_536;
 
 /** The sets that would otherwise have been evicted may take this share of the memory limit. One set can have a quarter, plus its spare room. */
 const KEPT_SHARE = 1 / 2;
@@ -92,7 +91,7 @@ export class Entries {
   /** STATE of the entry that `find` has just returned. */
   foundState = 0;
   /** The hashes of the keys that are evicted last. It is undefined outside of `Store.atomically`. */
-  spared: Set<number> | undefined = undefined;
+  spared: SparedKeys | undefined = undefined;
   readonly #evictor: Evictor;
   readonly #moved = (from: Ref, to: Ref): void => this.#cellMoved(from, to);
   /** Must not be evicted by a reservation. Updated when the entry is moved. 0: none. */
@@ -135,7 +134,7 @@ export class Entries {
 
   /** Records that a command has looked a key up. */
   spare(hash: number): void {
-    if (this.spared !== undefined && this.spared.size < MAX_SPARED_KEYS) this.spared.add(hash | 0);
+    this.spared?.add(hash);
   }
 
   /** 0: none. `database`: as bits of STATE. */

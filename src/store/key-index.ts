@@ -117,8 +117,7 @@ export class KeyIndex {
   cursorAfter(cursor: number): number {
     const low = reverseBits(cursor) & ((1 << this.#level) - 1);
     const width = 1 << (32 - (low < this.#split ? this.#level + 1 : this.#level));
-    const end = cursor - (cursor % width) + width;
-    return end === 2 ** 32 ? 0 : end;
+    return ((cursor | (width - 1)) + 1) >>> 0;
   }
 
   /** Moves the segment that is in this page, if there is one. */

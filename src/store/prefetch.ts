@@ -65,12 +65,12 @@ export class Prefetch {
     this.#loadChains(chains);
   }
 
-  /** Reads the entries of the next MOST_LOADED buckets that a walk of the index will visit. */
-  loadForWalk(cursor: number): void {
+  /** Reads the entries of the next `count` buckets that a walk of the index will visit, at most MOST_LOADED. */
+  loadForWalk(cursor: number, count = MOST_LOADED): void {
     const index = this.#index;
-    for (let i = 0, next = cursor; i < MOST_LOADED; i++, next = index.cursorAfter(next))
+    for (let i = 0, next = cursor; i < count; i++, next = index.cursorAfter(next))
       wanted[i] = index.hashAt(next);
-    this.#loadBuckets(MOST_LOADED);
+    this.#loadBuckets(count);
   }
 
   /**

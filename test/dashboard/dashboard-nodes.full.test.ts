@@ -1,4 +1,4 @@
-/** `nuthatch dashboard` against real nodes: as a monitor user over TLS, and in a cluster with the previous release. */
+/** `nuthatch dashboard` against real nodes: as a monitor user over TLS, and in a cluster of the previous release. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -6,13 +6,12 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type TestContext, test } from 'vitest';
 import { createCache } from '#layers/client';
-import { PREVIOUS_RELEASE } from '#layers/topology';
 import { type Viewed, Viewer } from '#src/admin/dashboard/viewer.testkit.js';
 import { authority, nodeTls } from '#src/server/connection/certificates.testkit.js';
 import { eventually } from '../harness/eventually.js';
 import { freePort } from '../harness/ports.js';
 import { ProcessCluster } from '../harness/process-cluster.js';
-import { buildRelease, missingRelease } from '../harness/releases.js';
+import { buildRelease, missingRelease, PREVIOUS_RELEASE } from '../harness/releases.js';
 import { Command, nuthatch } from '../harness/run-nuthatch.js';
 import { startNuthatch } from '../harness/servers.js';
 import { skipFor } from '../harness/skip.js';
@@ -158,14 +157,14 @@ test('it tells a planned stop from a crash', async (t) => {
 });
 
 test(
-  `it shows the failover of a hung primary in a cluster of ${PREVIOUS_RELEASE} with one new node`,
+  `it shows the failover of a hung primary in a cluster of ${PREVIOUS_RELEASE}`,
   skipFor(missingRelease(PREVIOUS_RELEASE)),
   async (t) => {
     const release = await buildRelease(PREVIOUS_RELEASE);
     const cluster = new ProcessCluster();
     t.onTestFinished(() => cluster.stop());
     await cluster.create(2, release);
-    await cluster.addNodes(1);
+    await cluster.addNodes(1, release);
     const [viewer] = await watch(t, ['--port', `${cluster.nodes[0].port}`]);
     const { layout, gaps } = await viewer.until((state) =>
       state.layout?.nodes.some(({ part }) => part === 'spare'),

@@ -9,6 +9,7 @@ import { sized } from './test-size.js';
 
 /** The released commits, oldest first. */
 export const RELEASES = ['e1778740'];
+export const PREVIOUS_RELEASE = RELEASES[RELEASES.length - 1];
 /** The usual run builds only the newest release. */
 export const TESTED_RELEASES = sized({ usual: RELEASES.slice(-1), full: RELEASES });
 

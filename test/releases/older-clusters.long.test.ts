@@ -1,16 +1,21 @@
 /**
- * Current nodes open the data directories of all earlier builds. The library and the nodes refuse a node that is too old, and say
- * what to do instead.
+ * Current nodes open the data directories of all earlier builds. The library refuses a node that is too old, and says what to do
+ * instead.
  */
 
 import assert from 'node:assert/strict';
 import { beforeAll, describe, type TestContext, test, vi } from 'vitest';
 import { createCache } from '#layers/client';
-import { PREVIOUS_RELEASE } from '#layers/topology';
 import { readStatus } from '#src/admin/view/read-status.js';
 import { eventually, succeeds } from '../harness/eventually.js';
 import { ProcessCluster } from '../harness/process-cluster.js';
-import { buildRelease, missingRelease, RELEASES, type Release } from '../harness/releases.js';
+import {
+  buildRelease,
+  missingRelease,
+  PREVIOUS_RELEASE,
+  RELEASES,
+  type Release,
+} from '../harness/releases.js';
 import { nuthatch } from '../harness/run-nuthatch.js';
 import { skipFor } from '../harness/skip.js';
 import { isFullRun, sized } from '../harness/test-size.js';
@@ -20,8 +25,6 @@ vi.setConfig({ maxConcurrency: 2 });
 /** The builds before the first release. Their data directories may still be in use. */
 const UNRELEASED = ['2c77fa8', 'b02eca97', 'c261b748', 'c5907260', 'cf564d47', '9f074c66'];
 const BUILDS = [...UNRELEASED, ...RELEASES];
-/** The newest build with a lower level than the previous release. */
-const TOO_OLD = 'c5907260';
 const POLL = { intervalMs: 500 };
 
 /** The builds that use a data directory before the current version does. */
@@ -36,8 +39,7 @@ describe('older clusters', {
 }, () => {
   const releases: Record<string, Release> = {};
   beforeAll(async () => {
-    for (const commit of isFullRun ? BUILDS : [...histories.flat(), TOO_OLD])
-      releases[commit] = await buildRelease(commit);
+    for (const commit of isFullRun ? BUILDS : histories.flat()) releases[commit] = await buildRelease(commit);
   });
 
   for (const [creator, ...later] of histories) {
@@ -55,39 +57,12 @@ describe('older clusters', {
       await checkServes(cluster.urls, createCache);
     });
   }
-
-  if (isFullRun)
-    test(`a node that is upgraded straight from ${TOO_OLD} names the remedy, which works`, async (t) => {
-      const cluster = await clusterOf(t, releases[TOO_OLD], 2);
-      const upgraded = cluster.nodes[1];
-      await upgraded.restart();
-      await reportsTooOld(upgraded.port);
-      await checkServes(cluster.urls.slice(0, 1), releases[TOO_OLD].createCache);
-      const { stdout = '', stderr = '' } = (await upgraded.stop('SIGKILL')) ?? {};
-      assert.match(
-        stdout + stderr,
-        new RegExp(
-          `Ignoring the node 127.0.0.1:\\d+, .* too old .* run the build ${PREVIOUS_RELEASE} on this node`,
-        ),
-      );
-      await upgraded.start(releases[PREVIOUS_RELEASE]);
-      await cluster.healthy();
-    });
-
-  test(`a node of ${TOO_OLD} cannot join a current cluster`, async (t) => {
-    const cluster = await clusterOf(t, {});
-    await cluster.addNodes(1, releases[TOO_OLD]);
-    const [current, , old] = cluster.nodes;
-    assert.match(await reportsTooOld(current.port), new RegExp(`^Ignoring the node 127.0.0.1:${old.port},`));
-    assert.equal((await statusOf(current.port)).members.length, 2);
-    await checkRefuses([`redis://127.0.0.1:${old.port}`, ...cluster.urls.slice(0, 1)]);
-  });
 });
 
-async function clusterOf(t: TestContext, version: Partial<Release>, shards = 1): Promise<ProcessCluster> {
+async function clusterOf(t: TestContext, version: Partial<Release>): Promise<ProcessCluster> {
   const cluster = new ProcessCluster();
   t.onTestFinished(() => cluster.stop());
-  await cluster.create(shards, version);
+  await cluster.create(1, version);
   return cluster;
 }
 
@@ -125,18 +100,4 @@ async function statusOf(port: number): Promise<NonNullable<ReturnType<typeof rea
 async function identitiesOf({ nodes }: ProcessCluster): Promise<unknown[]> {
   const all = await Promise.all(nodes.map(({ port }) => statusOf(port)));
   return all.map(({ node, clusterId }) => [node, clusterId ?? assert.fail()]);
-}
-
-/** Waits until the node has recorded that another one is too old, and returns that sentence. */
-async function reportsTooOld(port: number): Promise<string> {
-  let sentence = '';
-  await eventually(
-    async () => {
-      sentence = (await statusOf(port)).timeline.find(({ text }) => text.includes('too old'))?.text ?? '';
-      return sentence !== '';
-    },
-    'the node reports one that is too old',
-    POLL,
-  );
-  return sentence;
 }

@@ -6,7 +6,6 @@
 import assert from 'node:assert/strict';
 import { afterAll, beforeAll, describe, test } from 'vitest';
 import { type Cache, createCache, type Serializer, structuredSerializer } from '#layers/client';
-import { PREVIOUS_RELEASE } from '#layers/topology';
 import { type NextCacheHandler, openHandler } from '#src/adapters/next/create-cache-handler.js';
 import { cachedCall, requestPage, revalidate } from '#src/adapters/next/next-world.testkit.js';
 import { shortLivedTag } from '#src/engines/keys/tag-names.pure.js';
@@ -18,6 +17,7 @@ import { ProcessCluster } from '../harness/process-cluster.js';
 import {
   buildRelease,
   missingRelease,
+  PREVIOUS_RELEASE,
   RELEASES,
   type Release,
   TESTED_RELEASES,

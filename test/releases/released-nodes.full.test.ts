@@ -2,12 +2,17 @@
 
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'vitest';
-import { PREVIOUS_RELEASE } from '#layers/topology';
 import { Viewer } from '#src/admin/dashboard/viewer.testkit.js';
 import type { Finding } from '#src/admin/doctor/finding.js';
 import { freePort } from '../harness/ports.js';
 import { ProcessCluster } from '../harness/process-cluster.js';
-import { buildRelease, missingRelease, RELEASES, type Release } from '../harness/releases.js';
+import {
+  buildRelease,
+  missingRelease,
+  PREVIOUS_RELEASE,
+  RELEASES,
+  type Release,
+} from '../harness/releases.js';
 import { Command, nuthatch } from '../harness/run-nuthatch.js';
 import { skipFor } from '../harness/skip.js';
 

@@ -179,10 +179,7 @@ export class NodeProbe {
     const sentMs = Date.now();
     const report = reportIn(textOf(await this.#ask(['CLUSTER', 'STATUS'])), this.address, sentMs);
     const sinceMs = Math.min(this.#timelineReadMs, report.status.wallMs) - TIMELINE_OVERLAP_MS;
-    // The doctor needs the note about a node that is too old for as long as that node is ignored.
-    const timeline = report.status.timeline.filter(
-      ({ atMs, event }) => atMs >= sinceMs || event?.kind === 'node-too-old',
-    );
+    const timeline = report.status.timeline.filter(({ atMs }) => atMs >= sinceMs);
     this.node = report.node;
     this.report = { ...report, status: { ...report.status, timeline } };
   }

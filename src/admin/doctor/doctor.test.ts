@@ -12,7 +12,6 @@ import {
   viewOf,
   wellStatus,
 } from '../view/fake-cluster.testkit.js';
-import { readEvent } from '../view/read-event.js';
 import { examine } from './doctor.js';
 import type { FindingKind } from './finding.js';
 
@@ -156,29 +155,6 @@ describe('the doctor', () => {
         'most voters cannot reach 10.0.0.6:6379',
       ]);
     }
-  });
-
-  it('advises the previous release, and no restart of other nodes, if an upgrade has skipped that release', () => {
-    const event = readEvent({ kind: 'node-too-old', node: nodes[1].node, address: '10.0.0.2:6379' });
-    assert.ok(event !== undefined);
-    const ignoring = {
-      clusterId: topology.clusterId,
-      version: 0,
-      members: [],
-      timeline: [{ atMs: 1, text: '', event }],
-    };
-    const advice =
-      /10.0.0.2:6379 is too old .* Restart no other node .* Run the build e1778740 on 10.0.0.6:6379/;
-    const alone = viewOf(undefined, nodes, { says: { 6: ignoring } });
-    assert.match(adviceOn(alone, 'no-majority-since-start'), advice);
-    const members = wellStatus(nodes[0], topology).members.slice(0, 5);
-    const others = Object.fromEntries(members.map((_, i) => [i + 1, { members }]));
-    const cutOff = (more = {}): string =>
-      adviceOn(viewOf(topology, nodes, { says: { ...others, 6: { ...ignoring, ...more } } }), 'node-cut-off');
-    assert.match(cutOff(), advice);
-    assert.match(cutOff({ version: topology.version }), /firewall/);
-    const upgraded = { ...wellStatus(nodes[5], topology).members[1], incarnation: newIncarnation(2, 1) };
-    assert.match(cutOff({ members: [upgraded] }), /firewall/);
   });
 
   it('ignores a replica with more memory, with nearly as much, or with an unknown amount', () => {

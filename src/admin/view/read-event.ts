@@ -21,8 +21,6 @@ export function readEvent(value: unknown): TimelineEvent | undefined {
       return { kind, shard, epoch: numberOf(fields['epoch']) };
     case 'member-changed':
       return fields['state'] === 'left' ? { kind, node, state: 'left' } : undefined;
-    case 'node-too-old':
-      return { kind, node, ...(fields['address'] !== undefined && { address: textOf(fields['address']) }) };
     case 'proposal':
       return proposalOf(fields);
     case 'voters-changed':

@@ -187,6 +187,10 @@ test('nodes of two clusters in one list are refused, even if one cluster is crea
         await assert.rejects(cache.ready(), /List nodes of one cluster only/);
         assert.equal(await cache.getOrLoad('k', () => 'loaded'), 'loaded');
         await deleted;
+        // The connection stays open, as it does when a name leads to the right address again.
+        for (const node of nodes) node.answer = ([command]) => (command === 'UNLINK' ? ':1\r\n' : HIT);
+        nodes[1].topology = nodes[0].topology;
+        await eventually(() => cache.stats().pendingInvalidations === 0, 'the cluster is used again');
       },
     );
   }

@@ -1,5 +1,5 @@
 /**
- * How much a primary sends to a replica at once. Each batch and its answer wake four threads, so large batches take less
+ * How much a primary sends to a replica at once. Each batch and its answer wake both nodes, so large batches take less
  * CPU. But with a small backlog they would let a replica behind a slow link lag further, so they grow with the backlog.
  */
 

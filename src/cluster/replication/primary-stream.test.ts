@@ -3,6 +3,7 @@ import { test } from 'vitest';
 import { testRule } from '#test/sim/mutants/rule.testkit.js';
 import { Backlog } from './backlog.js';
 import type { History } from './history.js';
+import { MAX_HOLD_MS } from './hold-budget.js';
 import { MapStore, newOutbox, type Write } from './map-store.testkit.js';
 import { PrimaryStream } from './primary-stream.js';
 
@@ -136,6 +137,22 @@ test('an answer of the replica sends only the writes that have waited for room i
     stream.tick([replica], at(4), outbox);
     assert.equal(sent.length, 2);
   }
+});
+
+test('a replica that answers but stays behind is left behind, and no writes are kept for it', () => {
+  const { stream, sent, outbox, attach } = newPrimary(1, 1);
+  attach(0, [], { epoch: 0, offset: 10 });
+  for (let i = 0; i < 500; i++) stream.append({ key: 'k', value: i });
+  const { session } = sent[0] as { session: number };
+  const answer = { kind: 'replication/done', shard: 1, epoch: 1, session, batches: 0, offset: 10 } as const;
+  let heldMs = 0;
+  for (let ms = 0; ms < 5_000; ms += 50) {
+    stream.receive(replica, { ...answer, isComplete: true, clockMs: 0, replicaMs: ms }, [], at(ms), outbox);
+    if (stream.isFull(at(ms), true)) heldMs += 50;
+  }
+  assert.equal(heldMs, MAX_HOLD_MS);
+  attach(5_000, [], { epoch: 0, offset: 10 });
+  assert.ok(sent.some((message) => message.kind === 'replication/batch' && message.isFull));
 });
 
 test('new writes are sent while the slices of a full sync fill their window, but without a further slice', () => {

@@ -1,5 +1,6 @@
 /** What a primary knows about its replicas. */
 import type { NodeLife } from '../../topology/index.js';
+import type { HoldBudget } from './hold-budget.js';
 import type { StoreWalk } from './store.js';
 
 /** Stands for no offset, and for no time. */
@@ -10,6 +11,8 @@ export interface ReplicaSession<W> {
   readonly life: NodeLife;
   readonly session: number;
   readonly isFull: boolean;
+  /** The budget in the replica's progress, which outlasts the session. */
+  readonly holds: HoldBudget;
   /** Number of sent batches. */
   batches: number;
   sentOffset: number;
@@ -49,6 +52,7 @@ export interface ReplicaProgress {
   clockMs: number;
   /** When its read lease ends. */
   readsUntilMs: number;
+  readonly holds: HoldBudget;
 }
 
 /** What all sessions begin with. `replicaMs`: the clock of the replica in its attach. */
@@ -56,7 +60,7 @@ export function newSession(
   life: NodeLife,
   replicaMs: number,
   nowMs: number,
-): Omit<ReplicaSession<never>, 'session' | 'isFull' | 'sentOffset' | 'walk' | 'heardAtMs'> {
+): Omit<ReplicaSession<never>, 'session' | 'isFull' | 'holds' | 'sentOffset' | 'walk' | 'heardAtMs'> {
   return {
     life,
     batches: 0,

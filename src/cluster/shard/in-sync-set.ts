@@ -135,16 +135,15 @@ export class InSyncSet<W> {
   }
 
   /**
-   * Whether a member that answers is far behind. Writes should then wait, so that it need not be removed. A member that
+   * Whether this replica is a member that answers but is far behind. Writes should then wait, so that it need not be removed. A member that
    * has every write only seems to lag, because round trips are slow, and waiting would never change that.
    */
-  hasLate(clocks: Clocks): boolean {
-    const lateMs = (this.#maxUnreplicatedMs * 3) / 8;
-    return this.members.some(
-      (life) =>
-        !this.#isSilent(life, clocks) &&
-        this.stream.lagMs(life, clocks) >= lateMs &&
-        !this.stream.isCaughtUp(life, this.stream.offset),
+  isLagging(life: NodeLife, clocks: Clocks): boolean {
+    return (
+      this.stream.lagMs(life, clocks) >= (this.#maxUnreplicatedMs * 3) / 8 &&
+      !this.#isSilent(life, clocks) &&
+      !this.stream.isCaughtUp(life, this.stream.offset) &&
+      this.members.some((member) => isSameLife(member, life))
     );
   }
 

@@ -145,7 +145,8 @@ export class ShardCopy<W> {
   /** Whether writes must wait for replicas. `wasFull`: whether they are waiting already. */
   isFull(clocks: Clocks, wasFull: boolean): boolean {
     const role = this.#role;
-    return role.kind === 'primary' && (role.stream.isFull(clocks, wasFull) || role.inSync.hasLate(clocks));
+    if (role.kind !== 'primary') return false;
+    return role.stream.isFull(clocks, wasFull, (life) => role.inSync.isLagging(life, clocks));
   }
 
   get backlog(): Pick<Backlog<W>, 'last' | 'count' | 'bytes' | 'maxBytes' | 'maxExtraBytes'> {

@@ -2,17 +2,20 @@
  * Opens a plain or TLS socket and converts its errors to `ClientError`. The socket reuses one buffer for all reads.
  * Once the socket has connected, it does not keep the process alive.
  */
-import dns from 'node:dns';
-import { connect as connectPlain, isIP, type LookupFunction, type OnReadOpts, type Socket } from 'node:net';
+import type { LookupAddress } from 'node:dns';
+import { connect as connectPlain, isIP, type OnReadOpts, type Socket } from 'node:net';
 import { connect as connectSecure, TLSSocket } from 'node:tls';
 import { Block } from '../../base/index.js';
+import { hostLookups, lookupOption } from '../../network/index.js';
 import { ClientError } from '../errors/errors.js';
 import type { TimeSource } from '../time/time-source.js';
 import { isSocketPath, type ResolvedConnectionOptions } from './connection-options.js';
-import { type RetryRounds, retryRoundsOf } from './retry-rounds.js';
+import { retryRoundsOf } from './retry-rounds.js';
 
 const READ_BYTES = 64 * 1024;
 const KEEP_ALIVE_MS = 10_000;
+
+const resolving = new WeakSet<Socket>();
 
 export interface SocketEvents {
   /** Called when the socket has connected and the TLS handshake, if any, is done. */
@@ -33,7 +36,7 @@ export function openSocket(options: SocketOptions, events: SocketEvents): Socket
   const reusesBuffer = tls === undefined || !('deno' in process.versions);
   const common = {
     ...(isSocketPath(host) ? { path: host } : { host, port }),
-    ...(time !== undefined && { lookup: lookupWithin(retryRoundsOf(time)) }),
+    lookup: lookupOption((name) => lookUp(name, () => socket, time)),
     noDelay: true,
     keepAlive: true,
     keepAliveInitialDelay: KEEP_ALIVE_MS,
@@ -42,7 +45,7 @@ export function openSocket(options: SocketOptions, events: SocketEvents): Socket
   // Server Name Indication allows only host names, not IP addresses.
   const name = tls?.servername ?? (isIP(host) === 0 && !isSocketPath(host) ? host : undefined);
   const secure = { ...common, ...tls, ...(name !== undefined && { servername: name }) };
-  const socket = tls === undefined ? connectPlain(common) : connectSecure(secure);
+  const socket: Socket = tls === undefined ? connectPlain(common) : connectSecure(secure);
   if (!reusesBuffer) socket.on('data', (chunk: Buffer) => events.onData(new Block(chunk), chunk.length));
   socket.once(tls === undefined ? 'connect' : 'secureConnect', events.onOpen);
   // Call `unref` only after the socket has connected. While connecting, Node.js may try another IP address and replace
@@ -72,23 +75,32 @@ function readsIntoOneBuffer(events: SocketEvents): OnReadOpts {
 }
 
 /**
- * Returns a wrapper around `dns.lookup` that delays the end of the current retry round (see retry-rounds.ts) until the
- * lookup finishes. This is needed because a lookup cannot be cancelled, and can keep the process alive after the
- * attempt to connect has timed out.
+ * A lookup cannot be cancelled, and can keep the process alive after the attempt to connect has ended. It therefore delays the
+ * end of the current retry round (see retry-rounds.ts).
  */
-function lookupWithin(rounds: RetryRounds): LookupFunction {
-  return (host, options, callback) => {
-    const end = rounds.prolong();
-    try {
-      dns.lookup(host, options, (...result) => {
-        end();
-        callback(...result);
-      });
-    } catch (error) {
-      end();
-      throw error;
-    }
-  };
+async function lookUp(
+  host: string,
+  socketOf: () => Socket,
+  time: TimeSource | undefined,
+): Promise<LookupAddress[]> {
+  const endRound = time && retryRoundsOf(time).prolong();
+  const attempt = new AbortController();
+  const addresses = hostLookups.lookUp(host, attempt.signal);
+  // `net.connect` calls this function before it returns the socket.
+  await undefined;
+  const socket = socketOf().once('close', () => attempt.abort());
+  resolving.add(socket);
+  try {
+    return await addresses;
+  } finally {
+    resolving.delete(socket);
+    void hostLookups.settled(host).then(endRound);
+  }
+}
+
+/** Returns true if the socket is still waiting for the addresses of its host. */
+export function isResolving(socket: Socket): boolean {
+  return resolving.has(socket);
 }
 
 /** Says which URL scheme turns TLS on if it is off, or off if it is on. */

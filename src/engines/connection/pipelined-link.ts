@@ -47,7 +47,7 @@ import { type Argument, argumentProblem, TOO_LARGE } from './command-encoder.js'
 import { CommandQueue } from './command-queue.js';
 import type { ResolvedConnectionOptions } from './connection-options.js';
 import { DEADLINE_WHEEL, DeadlineClock, MIN_BYTES_PER_MS, MIN_CALLS_PER_MS } from './deadline-clock.js';
-import { dropSocket, isWithoutTls, openSocket } from './open-socket.js';
+import { dropSocket, isResolving, isWithoutTls, openSocket } from './open-socket.js';
 import {
   failCall,
   type LinkCallOptions,
@@ -169,6 +169,7 @@ export class Link {
   }
 
   readonly isWithoutTls = (): boolean => isWithoutTls(this.#socket);
+  readonly isResolving = (): boolean => isResolving(this.#socket);
 
   /** Hands the link to a new owner. The previous owner receives no further events. */
   passTo(owner: LinkOwner): void {

@@ -25,7 +25,7 @@ import { forwardingListener } from '../drivers/engine.js';
 import { ClientError } from '../errors/errors.js';
 import type { FeedServers } from '../feeds/feed-servers.js';
 import { SharedWait } from '../promises/shared-wait.js';
-import type { TimeSource } from '../time/time-source.js';
+import type { Timer, TimeSource } from '../time/time-source.js';
 import { ClusterRouter } from './cluster/cluster-router.js';
 import type { ReadsFrom } from './cluster/cluster-routes.pure.js';
 import { nuthatchClusterKind } from './cluster/nuthatch-cluster.js';
@@ -62,6 +62,9 @@ interface Finding {
   readonly clusterId: string | undefined;
 }
 
+/** How often servers that cannot be used together are probed on new connections. */
+const CONFLICT_PROBE_MS = 2_000;
+
 const productNames: readonly (readonly [ClusterServerKind, string])[] = [
   ['nuthatch-cluster', 'Nuthatch'],
   ['redis-cluster', 'Redis or Valkey'],
@@ -85,7 +88,9 @@ export class Discovery implements EngineSource {
   readonly #findings: (Finding | undefined)[];
   /** The servers whose first attempt to connect has succeeded or failed. */
   readonly #attempted = new Set<number>();
+  readonly #probes: ServerProbe[] = [];
   readonly #routerChanged = new SharedWait();
+  #conflictTimer: Timer | undefined;
   #isClosed = false;
 
   constructor(options: DiscoveryOptions, listener: EngineListener) {
@@ -125,6 +130,7 @@ export class Discovery implements EngineSource {
 
   close(): void {
     this.#isClosed = true;
+    this.#conflictTimer?.cancel();
     this.#standalone.close();
     this.#cluster?.router.close();
     this.#startup.end();
@@ -142,10 +148,17 @@ export class Discovery implements EngineSource {
       ),
       onSocketConnected: () => this.#startup.onSocketConnected(),
     };
-    const probe = (node: number, nodeListener: EngineListener): ServerProbe =>
-      new ServerProbe(servers[node], { ...this.#options, node, isOfRing: servers.length > 1 }, nodeListener, {
-        onFound: (found) => this.#onFound(node, found),
-      });
+    const probe = (node: number, nodeListener: EngineListener): ServerProbe => {
+      this.#probes[node] = new ServerProbe(
+        servers[node],
+        { ...this.#options, node, isOfRing: servers.length > 1 },
+        nodeListener,
+        {
+          onFound: (found) => this.#onFound(node, found),
+        },
+      );
+      return this.#probes[node];
+    };
     if (ring === undefined) return new ServerNode((inner) => probe(0, inner), listener, { time, random });
     return new RingRouter(
       {
@@ -256,6 +269,18 @@ export class Discovery implements EngineSource {
     this.#reportForAllHomes(error);
     this.#routerChanged.end();
     this.#startup.end();
+    this.#reconnectWhileRefused();
+  }
+
+  /** An address may have led to the wrong server only for a moment, which an open connection would never show. */
+  #reconnectWhileRefused(): void {
+    const reconnect = (): void => {
+      if (this.#refusal === undefined) return;
+      for (const probe of this.#probes) probe.reconnect();
+      this.#reconnectWhileRefused();
+    };
+    this.#conflictTimer?.cancel();
+    this.#conflictTimer = this.#options.time.later(reconnect, CONFLICT_PROBE_MS, false);
   }
 
   #closeCluster(): void {

@@ -2,7 +2,7 @@
 export const reasons = {
   garbage: 'the received data does not follow the bus protocol',
   version:
-    'the other node uses a different version of the bus protocol; run the same or adjacent versions of Nuthatch on all nodes',
+    'the other node runs a version of Nuthatch with a different bus protocol; stop that node, and start it with the version of the others',
   secret:
     'the other node has a different cluster secret, or none; set the same secret on all nodes. If you are changing the secret, restart no more nodes, because they could not get their keys back. Restore the old secret, and then follow the three passes in docs/server/security.md',
   'tls-off':

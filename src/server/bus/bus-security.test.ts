@@ -3,12 +3,9 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { connect as connectTls, createServer as createTlsServer } from 'node:tls';
 import { type TestContext, test } from 'vitest';
-import { Random } from '../../base/index.js';
 import { authority, nodeTls, selfSigned } from '../connection/certificates.testkit.js';
 import { BusSecurity, type BusSettings } from './bus-security.js';
 import { SECRET, type TestBus, TestNet, until } from './buses.testkit.js';
-import { MessageStreams } from './message-streams.js';
-import { REPLICATION } from './stream-kinds.js';
 
 const NEW = 'the next secret of these tests';
 const tls = { ...nodeTls, ca: authority };
@@ -34,7 +31,8 @@ async function outcome(a: TestBus, b: TestBus): Promise<string> {
 
 async function pair(t: TestContext, a: BusSettings, b: BusSettings): Promise<[TestBus, TestBus, TestNet]> {
   const net = new TestNet(t);
-  return [await net.start('a', a), await net.start('b', b), net];
+  const both = { cluster: 'c1', life: '1-a' };
+  return [await net.start('a', { ...a, ...both }), await net.start('b', { ...b, ...both }), net];
 }
 
 for (const [what, passes, oldRefused, newRefused] of [
@@ -54,32 +52,12 @@ for (const [what, passes, oldRefused, newRefused] of [
 
   test(`${what}: no message is lost or reordered during the passes, forwards and backwards`, async (t) => {
     const [a, b, net] = await pair(t, passes[0], passes[0]);
-    const streamed: number[] = [];
-    const [sender, receiver] = [a, b].map(
-      ({ bus, log }) =>
-        new MessageStreams({
-          kind: REPLICATION,
-          life: '1-a',
-          cluster: () => 'c1',
-          open: (to) => bus.openStream(to, 'stream'),
-          random: new Random(1),
-          log,
-          take: (_, message) => streamed.push(Buffer.from(message).readUInt32BE(message.length - 4)) > 0,
-          progress: () => {},
-          settled: () => {},
-        }),
-    );
+    const { streamed } = b;
     let sent = 0;
-    const accept = (): void => {
-      for (const stream of b.streams.splice(0)) receiver.accept('a', stream);
-    };
     const send = (): void => {
-      accept();
       if (sent - streamed.length > 20) return;
       // Some messages take several turns, so that a change arrives in the middle of one.
-      const message = Buffer.alloc(sent % 10 === 0 ? 600_000 : 4);
-      message.writeUInt32BE(sent, message.length - 4);
-      sender.send('b', message);
+      a.streams.send('b', Buffer.from(`${sent}`.padEnd(sent % 10 === 0 ? 600_000 : 4)));
       a.bus.send('b', { n: sent++ });
     };
     for (const pass of [1, 2, 3, 2, 1, 0]) {
@@ -96,9 +74,12 @@ for (const [what, passes, oldRefused, newRefused] of [
         status.secondarySecretConnections === 0;
       await until(() => isReplaced(a) && isReplaced(b), send);
     }
-    await until(() => streamed.length === sent && b.heard.length === sent, accept);
+    await until(() => streamed.length === sent && b.heard.length === sent);
     const numbers = Array.from({ length: sent }, (_, n) => n);
-    assert.deepEqual(streamed, numbers);
+    assert.deepEqual(
+      streamed.map((line) => Number(line.slice('a/1-a'.length))),
+      numbers,
+    );
     assert.deepEqual(
       b.heard,
       numbers.map((n) => `a: {"n":${n}}`),
@@ -109,13 +90,13 @@ for (const [what, passes, oldRefused, newRefused] of [
   test(`${what}: the last pass closes the connections of a node that has stayed behind`, async (t) => {
     const [a, b, net] = await pair(t, passes[1], passes[2]);
     await outcome(a, b);
-    const stream = await a.bus.openStream('b', 'stream');
+    a.streams.send('b', Buffer.of());
     await until(() => b.bus.status.connections === 2);
     assert.equal(b.bus.status.secondarySecretConnections, passes === secretPasses ? 2 : 0);
     b.bus.setSecurity(new BusSecurity(passes[3]));
     net.advance(50);
     assert.equal(b.bus.status.connections, 0);
-    await until(() => stream.destroyed);
+    await until(() => a.bus.status.connections === 0);
   });
 }
 

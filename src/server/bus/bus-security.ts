@@ -13,8 +13,9 @@
  * With TLS, the dialer verifies the certificate's chain, but not its names, and presents no certificate itself. The
  * handshake of the bus identifies both nodes, and is bound to the TLS session: see handshake.ts.
  */
-import { connect, type Socket } from 'node:net';
+import { connect, type Socket, type TcpNetConnectOpts } from 'node:net';
 import { connect as connectTls, createSecureContext, type SecureContext, TLSSocket } from 'node:tls';
+import { STREAM_MARK } from '../connection/stream-mark.js';
 import { type CertificateFacts, certificateFacts, type TlsOptions } from '../connection/tls-options.js';
 import { BusError } from './bus-error.js';
 import { ClusterSecret } from './cluster-secret.js';
@@ -68,11 +69,13 @@ export class BusSecurity {
       busTls === 'off' ? undefined : createSecureContext({ cert, key, ca, minVersion: 'TLSv1.3' });
   }
 
-  connect(address: { readonly host: string; readonly port: number }): Socket {
-    if (!dialsTls(this.busTls)) return connect(address);
+  connect(address: TcpNetConnectOpts, isStream = false): Socket {
+    const socket = connect(address);
+    if (isStream) socket.write(Buffer.of(STREAM_MARK));
+    if (!dialsTls(this.busTls)) return socket;
     // The explicit value overrides NODE_TLS_REJECT_UNAUTHORIZED.
     const checks = { rejectUnauthorized: true, checkServerIdentity: () => undefined };
-    return connectTls({ ...address, ...checks, secureContext: this.#context });
+    return connectTls({ socket, ...checks, secureContext: this.#context });
   }
 
   /**

@@ -168,7 +168,7 @@ test('without a secret the bus listens on loopback only, and a short secret is r
     log: { debug() {}, info() {}, warn() {}, error() {} },
     cluster: () => undefined,
     addressOf: () => undefined,
-    events: { message() {}, stream() {} },
+    events: { message() {} },
   });
   await assert.rejects(bus.listen({ host: '0.0.0.0', port: 0, announced: 'b' }), /without a cluster secret/);
   assert.throws(() => new ClusterSecret('too short'), /must have at least 16 characters, but has 9/);

@@ -3,7 +3,10 @@
  *
  *   send(n2, m)           ─> link to n2 ─> queue ─> connection dialed by this node ─> n2: message(n1, m)
  *   send(@host:port, m)   ─> the same; once that node is known to be n2, this is the link to n2
- *   openStream(n2, kind)  ─> a connection of its own ─> n2: stream(n1, bytes, kind)
+ *   openStream(n2, kind)  ─> a connection of its own ─> n2: stream(n1, channel)
+ *
+ * A node has two buses. That of the worker listens on the bus port, and carries messages. That of the main thread carries
+ * streams, and is given the connections that arrive for it on the client port.
  *
  * Each direction has its own connection, dialed by the sender. So simultaneous dials are no special case, and both
  * nodes learn whether they can reach each other. The price is a second socket per pair.
@@ -12,6 +15,7 @@
  * acceptor closes the connections that it no longer accepts, of which none are left if no pass was skipped.
  */
 import { randomBytes } from 'node:crypto';
+import type { LookupAddress } from 'node:dns';
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -22,6 +26,7 @@ import {
   type RandomSource,
   splitAddress,
 } from '../../base/index.js';
+import { hostLookups, lookupOption } from '../../network/index.js';
 import type { NodeId } from '../../topology/index.js';
 import type { Log } from '../config/options.js';
 import { isLoopback } from '../connection/addresses.js';
@@ -29,8 +34,7 @@ import type { CertificateFacts } from '../connection/tls-options.js';
 import { LogLimit } from '../log-limit.js';
 import { BusError } from './bus-error.js';
 import type { BusSecurity, BusTls } from './bus-security.js';
-import { ByteStream, OUTDATED } from './byte-stream.js';
-import { Channel, type ChannelEvents } from './channel.js';
+import { Channel, type ChannelEvents, HANDSHAKE_MS } from './channel.js';
 import { type Frame, FrameType, MAX_MESSAGE_BYTES } from './frame.js';
 import { Handshake, type PeerInfo, type Purpose, type StreamPurpose } from './handshake.js';
 import { Link } from './link.js';
@@ -48,14 +52,26 @@ const LOG_AGAIN_MS = 600_000;
 
 const REDIAL_BACKOFF: BackoffShape = { firstMs: 100, maxMs: 3_000, jitter: 'equal' };
 
+export interface StreamListener {
+  /** May throw a BusError, which closes the connection. */
+  frame(frame: Frame): void;
+  closed(): void;
+}
+
+/** A bus refuses the connections for which it has no function here. */
 export interface BusEvents {
   /** Any JSON object of that node. */
-  message(from: NodeId, message: object): void;
-  stream(from: NodeId, stream: ByteStream, purpose: StreamPurpose): void;
+  message?(from: NodeId, message: object): void;
+  /** May throw a BusError, which closes the connection. */
+  stream?(from: PeerInfo, channel: Channel): StreamListener;
+  /** A connection that carries the messages to or from this node has fallen silent. */
+  silent?(node: NodeId): void;
 }
 
 export interface BusOptions {
   readonly node: NodeId;
+  /** The incarnation of this node, if it opens streams. */
+  readonly life?: string;
   readonly security: BusSecurity;
   readonly random: RandomSource;
   readonly log: Log;
@@ -63,6 +79,8 @@ export interface BusOptions {
   readonly cluster: () => string | undefined;
   /** HOST:PORT of a node's bus, if known. */
   readonly addressOf: (node: NodeId) => string | undefined;
+  /** The two buses of a node share one queue of lookups, so that of the main thread passes them to the other. */
+  readonly lookUp?: (host: string) => Promise<LookupAddress[]>;
   readonly events: BusEvents;
 }
 
@@ -91,6 +109,17 @@ export interface BusStatus {
   readonly certificate?: CertificateFacts;
 }
 
+/** Returns the status of a node from those of its two buses. */
+export function joinedStatus(one: BusStatus, other: BusStatus | undefined): BusStatus {
+  if (other === undefined) return one;
+  return {
+    ...one,
+    connections: one.connections + other.connections,
+    plainConnections: one.plainConnections + other.plainConnections,
+    secondarySecretConnections: one.secondarySecretConnections + other.secondarySecretConnections,
+  };
+}
+
 /** How long a port may be in use by a node that is still stopping, or by a program that looks for free ports. */
 const PORT_WAIT_MS = 1_000;
 const PORT_RETRY_MS = 50;
@@ -104,10 +133,11 @@ export class Bus {
   readonly #handshaking = new Set<Channel>();
   /** Connections dialed by others, and streams. */
   readonly #channels = new Set<Channel>();
-  /** The streams that this node has opened, until it asks for their replacement. */
-  readonly #ownStreams = new Map<Channel, ByteStream>();
+  /** The streams that this node has opened, until it ends them. */
+  readonly #ownStreams = new Set<Channel>();
   /** For each node the connection on which its messages come, and its address. */
   readonly #senders = new Map<NodeId, { readonly channel: Channel; readonly address: string }>();
+  readonly #lookups = new Set<AbortController>();
   readonly #logLimit = new LogLimit({ periodMs: LOG_AGAIN_MS });
   #security: BusSecurity;
   #hasSwappedSecrets = false;
@@ -118,7 +148,7 @@ export class Bus {
   constructor(options: BusOptions) {
     this.#options = options;
     this.#security = options.security;
-    this.#server = createServer((socket) => this.#accept(socket));
+    this.#server = createServer((socket) => socket.on('data', this.accept(socket)));
   }
 
   /** Resolves with the port. A bus without a secret listens on loopback only. */
@@ -184,28 +214,44 @@ export class Bus {
     else this.#options.log.error(`Dropped a message to ${to} because it is too long (${body.length} bytes).`);
   }
 
-  /** Rejects with a BusError if the node is not reached. */
-  openStream(to: NodeId, purpose: StreamPurpose): Promise<ByteStream> {
-    return new Promise((resolve, reject) => {
-      let stream: ByteStream | undefined;
-      const channel = this.#dial(to, purpose, {
+  /** Performs a handshake with the node at HOST:PORT, and resolves with the reason if that fails. */
+  greet(address: string, withinMs: number): Promise<BusError | undefined> {
+    return new Promise((resolve) => {
+      const timer = setTimeout(() => channel?.close(new BusError('silent')), withinMs);
+      const channel = this.#dial(`@${address}`, 'messages', {
         opened: () => {
-          stream = new ByteStream(channel as Channel);
-          this.#ownStreams.set(channel as Channel, stream);
-          resolve(stream);
+          resolve(undefined);
+          channel?.end();
         },
-        frame: (frame) => stream?.frame(frame),
-        drained: () => stream?.drained(),
+        frame: () => {},
+        drained: () => {},
         closed: (why) => {
-          this.#channels.delete(channel as Channel);
-          this.#ownStreams.delete(channel as Channel);
-          stream?.lost(why);
-          reject(why);
+          clearTimeout(timer);
+          resolve(why);
         },
       });
-      if (channel === undefined) reject(new BusError('lost', `the address of ${to} is unknown`));
-      else this.#channels.add(channel);
+      if (channel === undefined) resolve(new BusError('lost'));
     });
+  }
+
+  /** Closes the streams with a node that has fallen silent on the other bus, unless they show that it is back. */
+  closeSilentStreams(node: NodeId): void {
+    for (const channel of this.#channels) if (channel.peer?.node === node) channel.closeIfSilent();
+  }
+
+  /** Returns undefined if the address of the node is unknown. */
+  openStream(to: NodeId, purpose: StreamPurpose, events: ChannelEvents): Channel | undefined {
+    const channel: Channel | undefined = this.#dial(to, purpose, {
+      ...events,
+      closed: (why) => {
+        this.#channels.delete(channel as Channel);
+        this.#ownStreams.delete(channel as Channel);
+        this.#logFailure(to, why);
+        events.closed(why);
+      },
+    });
+    if (channel !== undefined) for (const set of [this.#channels, this.#ownStreams]) set.add(channel);
+    return channel;
   }
 
   tick(nowMs: number): void {
@@ -224,6 +270,7 @@ export class Bus {
     const why = new BusError('lost', 'this node is shutting down');
     for (const link of this.#links.values()) link.close(why);
     for (const channel of [...this.#handshaking, ...this.#channels]) channel.close(why);
+    for (const lookup of this.#lookups) lookup.abort();
     await closed;
   }
 
@@ -238,10 +285,10 @@ export class Bus {
     let left = MAX_REPLACED_PER_TICK;
     const isDue = ({ protection }: Link | Channel): boolean =>
       protection !== undefined && !security.dials(protection) && left-- > 0;
-    for (const [channel, stream] of this.#ownStreams) {
+    for (const channel of this.#ownStreams) {
       if (!isDue(channel)) continue;
       this.#ownStreams.delete(channel);
-      stream.emit(OUTDATED);
+      channel.end();
     }
     for (const link of this.#links.values()) if (isDue(link)) link.replace();
   }
@@ -264,7 +311,30 @@ export class Bus {
     if (targetAddress === undefined || this.#isClosed) return undefined;
     const to = target.startsWith('@') ? undefined : target;
     const handshake = new Handshake('dialer', this.#security, this.#ownInfo(purpose, to));
-    return new Channel(this.#security.connect(targetAddress), handshake, events);
+    const lookup = lookupOption(this.#options.lookUp ?? ((host) => this.lookUp(host)));
+    const socket = this.#security.connect({ ...targetAddress, lookup }, purpose !== 'messages');
+    return new Channel(socket, handshake, events);
+  }
+
+  /** Gives up when the attempt to connect would, and logs that. */
+  lookUp(host: string): Promise<LookupAddress[]> {
+    const attempt = new AbortController();
+    const { signal } = attempt;
+    const timer = setTimeout(() => attempt.abort(), HANDSHAKE_MS);
+    this.#lookups.add(attempt);
+    return hostLookups
+      .lookUp(host, signal)
+      .catch((error) => {
+        if (signal.aborted && !this.#isClosed && this.#logLimit.passes(`${host} dns`, this.#nowMs))
+          this.#options.log.warn(
+            `DNS has not answered the lookup of ${host} within ${HANDSHAKE_MS / 1000} s. Check the name servers of this machine.`,
+          );
+        throw error;
+      })
+      .finally(() => {
+        clearTimeout(timer);
+        this.#lookups.delete(attempt);
+      });
   }
 
   #addressOf(node: NodeId): string | undefined {
@@ -295,6 +365,7 @@ export class Bus {
     for (const alias of link.aliases) this.#links.delete(alias);
     link.aliases.clear();
     this.#logFailure(link.target, why);
+    if (why.code === 'silent') this.#options.events.silent?.(link.target);
   }
 
   #remove(link: Link): void {
@@ -304,64 +375,69 @@ export class Bus {
     link.aliases.clear();
   }
 
-  #accept(socket: Socket): void {
+  /** Takes over an incoming connection, and returns the function to which the caller passes its bytes. */
+  accept(socket: Socket): (chunk: Buffer) => void {
     const from = `${socket.remoteAddress ?? 'an unknown address'}`;
-    if (this.#channels.size >= MAX_INCOMING) {
+    if (this.#channels.size >= MAX_INCOMING || this.#isClosed) {
       socket.destroy();
-      this.#logFailure(from, new BusError('full'));
-      return;
+      this.#logFailure(from, new BusError(this.#isClosed ? 'lost' : 'full'));
+      return () => {};
     }
     const self = this.#ownInfo('messages', undefined);
     const handshake = new Handshake('acceptor', this.#security, self);
-    let receive: ((frame: Frame) => void) | undefined;
-    let stream: ByteStream | undefined;
+    let listener: StreamListener | undefined;
     const channel: Channel = new Channel(socket, handshake, {
       opened: (peer) => {
         this.#handshaking.delete(channel);
         this.#channels.add(channel);
-        if (peer.purpose === 'messages') {
-          this.#receivesFrom(peer, channel);
-          receive = (frame) => this.#receive(peer.node, channel, frame);
-        } else {
-          stream = new ByteStream(channel);
-          receive = (frame) => stream?.frame(frame);
-          this.#options.events.stream(peer.node, stream, peer.purpose);
-        }
+        listener =
+          peer.purpose === 'messages'
+            ? this.#receivesFrom(peer, channel)
+            : this.#options.events.stream?.(peer, channel);
+        if (listener === undefined) throw new BusError('garbage', `${peer.purpose} on the wrong port`);
       },
-      frame: (frame) => receive?.(frame),
-      drained: () => stream?.drained(),
+      frame: (frame) => listener?.frame(frame),
+      drained: () => {},
       closed: (why) => {
         this.#handshaking.delete(channel);
         this.#channels.delete(channel);
-        for (const [node, one] of this.#senders) if (one.channel === channel) this.#senders.delete(node);
-        stream?.lost(why);
+        listener?.closed();
         this.#logFailure(from, why);
+        if (why.code === 'silent' && channel.peer) this.#options.events.silent?.(channel.peer.node);
       },
     });
     this.#handshaking.add(channel);
     const [oldest] = this.#handshaking;
     if (this.#handshaking.size > MAX_HANDSHAKES) oldest?.close(new BusError('full'));
+    return (chunk) => channel.receive(chunk);
   }
 
   /** A node sends on one connection: the older one is of an earlier incarnation, or broken. */
-  #receivesFrom({ node, address }: PeerInfo, channel: Channel): void {
+  #receivesFrom({ node, address }: PeerInfo, channel: Channel): StreamListener | undefined {
+    if (this.#options.events.message === undefined) return undefined;
     const older = this.#senders.get(node);
     this.#senders.set(node, { channel, address });
     older?.channel.close(new BusError('lost', 'the other node has opened a new connection'));
     // Otherwise, a node that has restarted would get no answers for seconds.
     this.#links.get(node)?.skipWait();
+    return {
+      frame: (frame) => this.#receive(node, channel, frame),
+      closed: () => {
+        if (this.#senders.get(node)?.channel === channel) this.#senders.delete(node);
+      },
+    };
   }
 
   #receive(from: NodeId, channel: Channel, { type, body }: Frame): void {
     const message = type === FrameType.MESSAGE ? parseObject(body) : undefined;
     if (message === undefined) {
       channel.close(new BusError('garbage', `a frame of type ${type} from ${from}, which is not a message`));
-    } else this.#options.events.message(from, message);
+    } else this.#options.events.message?.(from, message);
   }
 
   #ownInfo(purpose: Purpose, to: NodeId | undefined): PeerInfo {
-    const { node, cluster } = this.#options;
-    return { node, instance: this.#instance, address: this.#address, cluster: cluster(), purpose, to };
+    const { node, life, cluster } = this.#options;
+    return { node, life, instance: this.#instance, address: this.#address, cluster: cluster(), purpose, to };
   }
 
   /** Lost connections are normal, and reported by membership. */

@@ -1,12 +1,15 @@
 /** Buses on loopback whose time a test controls, and a proxy between them that a test can hold, cut and falsify. */
-import { connect, createServer, type Socket } from 'node:net';
+import { once } from 'node:events';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import type { TestContext } from 'vitest';
 import { eventually } from '#test/harness/eventually.js';
 import { Random } from '../../base/index.js';
+import { STREAM_MARK } from '../connection/stream-mark.js';
 import { recordingLog } from '../data-directory/states.testkit.js';
 import { Bus } from './bus.js';
 import { BusSecurity, type BusSettings } from './bus-security.js';
-import type { ByteStream } from './byte-stream.js';
+import { MessageStreams } from './message-streams.js';
+import { REPLICATION } from './stream-kinds.js';
 
 /** Distinguishes a hang from slowness, in ms. */
 const HANG_MS = 20_000;
@@ -26,7 +29,15 @@ export interface TestBus {
   readonly log: ReturnType<typeof recordingLog>;
   /** 'from: message' as JSON. */
   readonly heard: string[];
-  readonly streams: ByteStream[];
+  readonly streams: MessageStreams;
+  /** 'from/incarnation text' for each message of a stream. */
+  readonly streamed: string[];
+  /** The senders of partly received messages, at each tick. */
+  readonly arriving: string[];
+  /** Whether each message of `streams` was sent. */
+  readonly settled: boolean[];
+  /** Stands for the client port. */
+  readonly streamPort: number;
   readonly port: number;
   readonly address: string;
   /** Log lines other than debug. */
@@ -35,6 +46,7 @@ export interface TestBus {
 
 export interface BusForm extends Partial<BusSettings> {
   readonly cluster?: string;
+  readonly life?: string;
   readonly port?: number;
 }
 
@@ -43,6 +55,8 @@ export const SECRET = 'a secret of these tests';
 export class TestNet {
   /** Addresses of the nodes. */
   readonly addresses = new Map<string, string>();
+  readonly streamAddresses = new Map<string, string>();
+  readonly #streams = new Map<Bus, MessageStreams>();
   readonly #t: TestContext;
   #buses: Bus[] = [];
   #nowMs = 0;
@@ -55,17 +69,33 @@ export class TestNet {
     const { cluster, port = 0 } = form;
     const log = recordingLog();
     const heard: string[] = [];
-    const streams: ByteStream[] = [];
-    const bus = new Bus({
+    const [streamed, arriving, settled]: [string[], string[], boolean[]] = [[], [], []];
+    let addresses = this.addresses;
+    const streams: MessageStreams = new MessageStreams({
+      kind: REPLICATION,
+      cluster: () => cluster,
+      random: new Random(1),
+      open: (to, events) => {
+        addresses = this.streamAddresses;
+        const channel = bus.openStream(to, REPLICATION.purpose, events);
+        addresses = this.addresses;
+        return channel;
+      },
+      take: (from, message) => streamed.push(`${from.node}/${from.incarnation} ${Buffer.from(message)}`),
+      progress: (from) => arriving.push(from.node),
+      settled: (_, isSent) => settled.push(isSent),
+    });
+    const bus: Bus = new Bus({
       node,
+      ...(form.life !== undefined && { life: form.life }),
       security: new BusSecurity({ secret: SECRET, ...form }),
       random: new Random(1),
       log,
       cluster: () => cluster,
-      addressOf: (other) => this.addresses.get(other),
+      addressOf: (other) => addresses.get(other),
       events: {
         message: (from, message) => heard.push(`${from}: ${JSON.stringify(message)}`),
-        stream: (_, stream) => streams.push(stream),
+        stream: (peer, channel) => streams.accept(peer, channel),
       },
     });
     this.#t.onTestFinished(() => bus.close());
@@ -73,15 +103,30 @@ export class TestNet {
     this.#buses.push(bus);
     const address = `127.0.0.1:${actual}`;
     this.addresses.set(node, address);
+    const server = createServer((socket) => {
+      const receive = bus.accept(socket);
+      socket.once('data', (first) => {
+        socket.on('data', receive);
+        if (first.length > 1) receive(first.subarray(1));
+      });
+    }).listen(0, '127.0.0.1');
+    await once(server, 'listening');
+    this.#t.onTestFinished(() => void server.close());
+    const streamPort = (server.address() as AddressInfo).port;
+    this.streamAddresses.set(node, `127.0.0.1:${streamPort}`);
+    this.#streams.set(bus, streams);
     const told = () => log.lines.filter((line) => !line.startsWith('debug'));
-    return { bus, log, heard, streams, port: actual, address, told };
+    return { bus, log, heard, streams, streamed, arriving, settled, streamPort, port: actual, address, told };
   }
 
   /** Time passes for all, in ticks. */
   advance(ms: number, buses: readonly Bus[] = this.#buses): void {
     for (const endMs = this.#nowMs + ms; this.#nowMs < endMs; ) {
       this.#nowMs += 50;
-      for (const bus of buses) bus.tick(this.#nowMs);
+      for (const bus of buses) {
+        bus.tick(this.#nowMs);
+        this.#streams.get(bus)?.tick(this.#nowMs);
+      }
     }
   }
 }
@@ -120,6 +165,10 @@ export class Wire {
       let rest: Buffer = Buffer.alloc(0);
       dialer.on('data', (chunk) => {
         rest = Buffer.concat([rest, chunk]);
+        if (number === 0 && rest[0] === STREAM_MARK) {
+          acceptor.write(rest.subarray(0, 1));
+          rest = rest.subarray(1);
+        }
         while (rest.length >= 4 && rest.length >= 4 + rest.readUInt32BE(0)) {
           const end = 4 + rest.readUInt32BE(0);
           const passes = falsify(rest.subarray(0, end), number++);

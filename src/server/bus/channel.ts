@@ -1,11 +1,10 @@
 /**
  * One connection between two nodes: a handshake, then authenticated frames. An idle side sends ALIVE frames, and a side
  * that hears nothing closes, so no half-open connection remains. A TLS handshake counts as a part of the handshake.
- *
- * A node of the release 0.1.0 sends BULK frames only after the other side has offered to read them, in the body of an ALIVE frame.
  */
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
+import { MAX_EVENT_MS } from '../dispatch/time-limit.js';
 import { BusError } from './bus-error.js';
 import type { Protection } from './bus-security.js';
 import {
@@ -13,39 +12,35 @@ import {
   FrameReader,
   FrameType,
   frameOf,
+  headOf,
   MAX_HANDSHAKE_FRAME_BYTES,
   MAX_MESSAGE_BYTES,
   TAG_BYTES,
 } from './frame.js';
 import type { Handshake, HandshakeResult, PeerInfo } from './handshake.js';
-import { SpareBuffer } from './spare-buffer.js';
 
 /** A handshake takes two round trips, or three with TLS. */
-const HANDSHAKE_MS = 5_000;
+export const HANDSHAKE_MS = 5_000;
 const ALIVE_EVERY_MS = 1_000;
 /** Enough for some lost packets and a long garbage collection. */
 const SILENCE_MS = 5_000;
-/** From this size on, it pays to reuse a buffer, and to send BULK frames. */
-const LARGE_FRAME_BYTES = 4 * 1024;
 /**
- * Where a large frame starts in its buffer. Large buffers tend to start at the same offset within a page, and some CPUs
- * copy several times more slowly if the target is only a few bytes further into its page than the source (4K aliasing).
+ * A stream belongs to a main thread, which a slow command or a large value may block. Failures of the network are noticed
+ * sooner by the workers: see `Bus.closeSilentStreams`.
  */
-const FRAME_AT = 2 * 1024;
-/** Enough for the largest frame of a stream: see byte-stream.ts. */
-const BUFFER_BYTES = FRAME_AT + 289 * 1024;
+const STREAM_SILENCE_MS = MAX_EVENT_MS + SILENCE_MS;
+/** From this size on, a body is written from where it is, and not copied into its frame. */
+const LARGE_BODY_BYTES = 4 * 1024;
 /** Longest time between two ticks that counts. */
 const MAX_TICK_MS = 1_000;
 
-const spareBuffer = new SpareBuffer(BUFFER_BYTES);
 const nothing = Buffer.alloc(0);
-/** A bit in the first byte of an ALIVE frame's body. Other bits and bytes are ignored. */
-const READS_BULK = 1;
 const BINDING_LABEL = 'EXPORTER-Channel-Binding';
 const BINDING_BYTES = 32;
 
 export interface ChannelEvents {
   opened(peer: PeerInfo): void;
+  /** Like `opened`, it may throw a BusError, which closes the connection. */
   frame(frame: Frame): void;
   /** There is room for more. */
   drained(): void;
@@ -61,9 +56,12 @@ export class Channel {
   #result: HandshakeResult | undefined;
   #isClosed = false;
   #isEnding = false;
+  #hasReceived = false;
+  #hasLongFrames = false;
   /** The error that the other side is being told. */
   #refusal: BusError | undefined;
   #silentMs = 0;
+  #maxSilentMs = HANDSHAKE_MS;
   #idleMs = 0;
   #tickedAtMs: number | undefined;
 
@@ -74,7 +72,6 @@ export class Channel {
     socket.setNoDelay(true);
     this.#watch(socket);
     if (handshake.side === 'dialer') this.#read();
-    else socket.once('data', (first: Buffer) => this.#receiveFirst(first));
     for (const bytes of handshake.begin()) socket.write(bytes);
   }
 
@@ -87,48 +84,71 @@ export class Channel {
     return this.#result && { secret: this.#result.secret, isTls: this.#socket instanceof TLSSocket };
   }
 
+  /** Undefined until the connection has opened. */
+  get peer(): PeerInfo | undefined {
+    return this.#result?.peer;
+  }
+
+  get isEnding(): boolean {
+    return this.#isEnding;
+  }
+
+  get isWritable(): boolean {
+    return this.isOpen && !this.#isEnding;
+  }
+
   /** Whether a frame would go to the network at once instead of waiting in memory. */
   get hasRoom(): boolean {
     const { writableLength, writableNeedDrain } = this.#socket;
     // Node.js 20 asks to wait for 'drain' after a large write, even if the kernel took it at once.
-    return this.isOpen && !this.#isEnding && (writableLength === 0 || !writableNeedDrain);
+    return this.isWritable && (writableLength === 0 || !writableNeedDrain);
   }
 
-  /** Only while open. */
-  send(type: number, body: Uint8Array): void {
+  /** The received bytes of an incomplete frame. */
+  get partialBytes(): number {
+    return this.#reader.partialBytes;
+  }
+
+  /** Only while open. A frame may then take longer than `SILENCE_MS`, as long as its bytes keep coming. */
+  allowLongFrames(maxBodyBytes: number): void {
+    this.#reader.maxBytes = maxBodyBytes + TAG_BYTES;
+    this.#hasLongFrames = true;
+  }
+
+  /** Only while open. The body must not change until `sent` is called, unless the result is true. */
+  send(type: number, body: Uint8Array, sent?: (error?: Error | null) => void): boolean {
     this.#idleMs = 0;
-    const { sending } = this.#result as HandshakeResult;
-    if (body.length < LARGE_FRAME_BYTES) this.#socket.write(sending.frame(type, body));
-    else spareBuffer.write(this.#socket, (buffer) => sending.frame(type, body, buffer.subarray(FRAME_AT)));
+    const socket = this.#socket;
+    const tag = (this.#result as HandshakeResult).sending.tag(type, body);
+    if (body.length < LARGE_BODY_BYTES) socket.write(frameOf(type, body, tag), sent);
+    else {
+      socket.cork();
+      socket.write(headOf(type, body.length + tag.length));
+      socket.write(body);
+      socket.write(tag, sent);
+      socket.uncork();
+    }
+    return socket.writableLength === 0;
   }
 
-  /** Tells the other side that it may send BULK frames. Only while open. */
-  offerBulk(): void {
-    this.send(FrameType.ALIVE, Buffer.of(READS_BULK));
-  }
-
-  /** Sends bytes of a stream, in the type of frame that costs the least. Only while open. */
-  sendBytes(body: Uint8Array): void {
-    const isBulk = body.length >= LARGE_FRAME_BYTES;
-    this.send(isBulk ? FrameType.BULK : FrameType.BYTES, body);
-  }
-
-  pause(): void {
-    this.#socket.pause();
-  }
-
-  resume(): void {
-    this.#socket.resume();
+  /** Whoever has accepted the socket reads it, and passes its bytes here. They may be reused after the call. */
+  receive(chunk: Buffer): void {
+    if (!this.#hasReceived) this.#receiveFirst(chunk);
+    else if (!(this.#socket instanceof TLSSocket)) this.#receive(chunk);
   }
 
   tick(nowMs: number): void {
     const passedMs = Math.min(nowMs - (this.#tickedAtMs ?? nowMs), MAX_TICK_MS);
     this.#tickedAtMs = nowMs;
-    // A paused reader cannot hear ALIVE frames.
-    if (!this.#socket.isPaused()) this.#silentMs += passedMs;
+    this.#silentMs += passedMs;
     this.#idleMs += passedMs;
-    if (this.#silentMs >= (this.isOpen ? SILENCE_MS : HANDSHAKE_MS)) this.close(new BusError('silent'));
+    if (this.#silentMs >= this.#maxSilentMs) this.close(new BusError('silent'));
     else if (this.#idleMs >= ALIVE_EVERY_MS && this.hasRoom) this.send(FrameType.ALIVE, nothing);
+  }
+
+  /** Closes the connection if it has missed two ALIVE frames. */
+  closeIfSilent(): void {
+    if (this.#silentMs > 2 * ALIVE_EVERY_MS) this.close(new BusError('silent'));
   }
 
   /** Sends what was written, then waits for the other side to end: closing earlier could lose data. */
@@ -155,6 +175,7 @@ export class Channel {
   }
 
   #receiveFirst(first: Buffer): void {
+    this.#hasReceived = true;
     let secured: TLSSocket | undefined;
     try {
       secured = this.#handshake.security.upgrade(this.#socket, first);
@@ -163,12 +184,12 @@ export class Channel {
       this.#refuse(error);
       return;
     }
-    if (secured !== undefined) {
+    if (secured === undefined) this.#receive(first);
+    else {
       this.#socket = secured;
       this.#watch(secured);
+      this.#read();
     }
-    this.#read();
-    if (secured === undefined) this.#receive(first);
   }
 
   #reasonFor({ code, message, syscall }: NodeJS.ErrnoException): BusError {
@@ -184,22 +205,25 @@ export class Channel {
 
   #receive(chunk: Buffer): void {
     if (this.#isClosed || this.#refusal !== undefined) return;
+    if (this.#hasLongFrames) this.#silentMs = 0;
     try {
       this.#reader.push(chunk);
       while (!this.#isClosed && this.#refusal === undefined) {
         const raw = this.#reader.next();
         if (raw === undefined) return;
         if (this.#result === undefined) this.#greet(raw);
-        else {
-          const frame = this.#result.receiving.open(raw);
-          this.#silentMs = 0;
-          if (frame.type !== FrameType.ALIVE) this.#events.frame(frame);
-        }
+        else this.#take(this.#result.receiving.open(raw));
       }
     } catch (error) {
       if (!(error instanceof BusError)) throw error;
       this.#refuse(error);
     }
+  }
+
+  #take(frame: Frame): void {
+    this.#silentMs = 0;
+    if (frame.type === FrameType.ALIVE) this.#reader.shrink();
+    else this.#events.frame(frame);
   }
 
   #greet(frame: Frame): void {
@@ -212,6 +236,7 @@ export class Channel {
     for (const bytes of replies) socket.write(bytes);
     if (result === undefined) return;
     this.#result = result;
+    this.#maxSilentMs = result.purpose === 'messages' ? SILENCE_MS : STREAM_SILENCE_MS;
     this.#silentMs = 0;
     this.#reader.maxBytes = MAX_MESSAGE_BYTES + TAG_BYTES;
     this.#events.opened(result.peer);

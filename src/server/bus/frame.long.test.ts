@@ -2,12 +2,12 @@ import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { test } from 'vitest';
 import { BusError } from './bus-error.js';
-import { type Frame, FrameReader, FrameType, frameOf } from './frame.js';
+import { type Frame, FrameReader, frameOf } from './frame.js';
 import { FrameMac } from './frame-mac.js';
 
 const MAX_BYTES = 64;
 const aFrame = fc.record({
-  type: fc.oneof(fc.integer({ min: 0, max: 255 }), fc.constant(FrameType.BULK)),
+  type: fc.integer({ min: 0, max: 255 }),
   body: fc.uint8Array({ maxLength: MAX_BYTES }),
 });
 
@@ -16,9 +16,13 @@ function readAll(reader: FrameReader, bytes: Buffer, cuts: readonly number[]): F
   let at = 0;
   for (let i = 0; at < bytes.length; i++) {
     const end = Math.min(bytes.length, at + (cuts[i % cuts.length] as number));
-    reader.push(bytes.subarray(at, end));
+    const chunk = Buffer.from(bytes.subarray(at, end));
+    reader.push(chunk);
     at = end;
-    for (let frame = reader.next(); frame !== undefined; frame = reader.next()) frames.push(frame);
+    for (let frame = reader.next(); frame !== undefined; frame = reader.next())
+      frames.push({ type: frame.type, body: Buffer.from(frame.body) });
+    // The buffer of a read is reused.
+    chunk.fill(0xff);
   }
   return frames;
 }
@@ -83,7 +87,7 @@ test('only the next authenticated frame is accepted, and only unchanged', () => 
       fc.nat(7),
       (frames, place, bit) => {
         const sending = new FrameMac(key);
-        const bytes = frames.map(({ type, body }) => sending.frame(type, body));
+        const bytes = frames.map(({ type, body }) => frameOf(type, body, sending.tag(type, body)));
         const receiving = new FrameMac(key);
         const reader = new FrameReader(MAX_BYTES + 32);
         for (const [i, whole] of bytes.entries()) {
@@ -110,7 +114,9 @@ test('a tag is verified wherever the chunks of its frame end', () => {
   fc.assert(
     fc.property(fc.array(aFrame), cutsOf, (frames, cuts) => {
       const [sending, receiving] = [new FrameMac(key), new FrameMac(key)];
-      const bytes = Buffer.concat(frames.map(({ type, body }) => sending.frame(type, body)));
+      const bytes = Buffer.concat(
+        frames.map(({ type, body }) => frameOf(type, body, sending.tag(type, body))),
+      );
       assert.deepEqual(
         readAll(new FrameReader(MAX_BYTES + 32), bytes, cuts).map((frame) => [...receiving.open(frame).body]),
         frames.map(({ body }) => [...body]),

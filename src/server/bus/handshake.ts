@@ -23,14 +23,15 @@ import type { ClusterSecret, Side } from './cluster-secret.js';
 import { BUS_VERSION, type Frame, FrameType, frameOf } from './frame.js';
 import { FrameMac } from './frame-mac.js';
 
-/** `stream` is replication. */
-export type StreamPurpose = 'stream' | 'publications';
+export type StreamPurpose = 'replication' | 'publications';
 export type Purpose = 'messages' | StreamPurpose;
 
-const purposes: readonly Purpose[] = ['messages', 'stream', 'publications'];
+const purposes: readonly Purpose[] = ['messages', 'replication', 'publications'];
 
 export interface PeerInfo {
   readonly node: string;
+  /** Its incarnation, which streams need. */
+  readonly life?: string | undefined;
   /** Random for each process: tells a connection to itself from one to a copy of the node. */
   readonly instance: string;
   /** HOST:PORT of its bus. */
@@ -48,6 +49,7 @@ const challengeForm = /^[0-9a-f]{64}$/;
 
 const helloSchema = fields<Hello>({
   node: aString,
+  life: optional(aString),
   instance: aString,
   address: aString,
   cluster: optional(aString),
@@ -58,6 +60,8 @@ const helloSchema = fields<Hello>({
 
 export interface HandshakeResult {
   readonly peer: PeerInfo;
+  /** What the dialer has asked for. */
+  readonly purpose: Purpose;
   readonly secret: ClusterSecret;
   readonly sending: FrameMac;
   readonly receiving: FrameMac;
@@ -106,6 +110,7 @@ export class Handshake {
       replies: side === 'acceptor' ? [this.#proof(secret)] : [],
       result: {
         peer,
+        purpose: (side === 'dialer' ? this.#self : peer).purpose,
         secret,
         sending: new FrameMac(secret.frameKey(side, transcript)),
         receiving: new FrameMac(secret.frameKey(other, transcript)),

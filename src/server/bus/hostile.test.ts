@@ -7,12 +7,12 @@ const garbage: readonly [what: string, bytes: Buffer, says: RegExp][] = [
   ['a line of another protocol', Buffer.from('GET / HTTP/1.1\r\n\r\n'), /a frame of \d+ bytes, not 2 to \d+/],
   ['a frame of nothing', Buffer.from([0, 0, 0, 0]), /a frame of 0 bytes, not 2 to/],
   ['a frame too large for a stranger', Buffer.from([0, 1, 0, 0]), /a frame of 65536 bytes/],
-  ['a frame of another version', Buffer.from([0, 0, 0, 2, 99, 1]), /version 99, and ours is 1/],
-  ['a message before the greeting', Buffer.from([0, 0, 0, 4, 1, 4, 0x7b, 0x7d]), /type 4 instead of a hello/],
-  ['a hello that is no JSON', Buffer.from([0, 0, 0, 3, 1, 1, 0x7b]), /not valid JSON/],
+  ['a frame of another version', Buffer.from([0, 0, 0, 2, 99, 1]), /version 99, and ours is 2/],
+  ['a message before the greeting', Buffer.from([0, 0, 0, 4, 2, 4, 0x7b, 0x7d]), /type 4 instead of a hello/],
+  ['a hello that is no JSON', Buffer.from([0, 0, 0, 3, 2, 1, 0x7b]), /not valid JSON/],
   [
     'a hello without its fields',
-    Buffer.from([0, 0, 0, 4, 1, 1, 0x7b, 0x7d]),
+    Buffer.from([0, 0, 0, 4, 2, 1, 0x7b, 0x7d]),
     /hello\.node must be a string, but is undefined/,
   ],
 ];
@@ -50,7 +50,7 @@ test('a slow handshake is ended, even if bytes keep coming', async (t) => {
   });
   const closed = closeOf(socket);
   socket.resume();
-  socket.write(Buffer.from([0, 0, 1, 0, 1, 1, 0x7b]));
+  socket.write(Buffer.from([0, 0, 1, 0, 2, 1, 0x7b]));
   let isClosed = false;
   void closed.then(() => (isClosed = true));
   await until(
@@ -92,7 +92,7 @@ const falsifications: readonly [what: string, falsify: Falsify][] = [
   ['left out', (frame, number) => (number === 3 ? [] : [frame])],
   ['sent again later', replayLater()],
   ['moved', moved()],
-  ['changed by a bit', (frame, number) => [number === 3 ? flipped(frame, frame.length - 40) : frame]],
+  ['changed by a bit', (frame, number) => [number === 3 ? flipped(frame, frame.length - 20) : frame]],
   ['given another type', (frame, number) => [number === 3 ? flipped(frame, 5) : frame]],
   ['cut short, with a length that fits', (frame, number) => [number === 3 ? shortened(frame) : frame]],
 ];

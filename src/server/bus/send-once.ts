@@ -1,5 +1,6 @@
 /** Sends one message to a node's bus from a process that is not a node: it connects, sends the message and hangs up. */
 import { randomBytes } from 'node:crypto';
+import { hostLookups, lookupOption } from '../../network/index.js';
 import type { NodeId, TopologyNode } from '../../topology/index.js';
 import { BusError } from './bus-error.js';
 import type { BusSecurity } from './bus-security.js';
@@ -27,7 +28,8 @@ export function sendOnce(
   const self = { node: name, instance, address: '', cluster, purpose: 'messages', to: node } as const;
   return new Promise((resolve) => {
     const timer = setTimeout(() => channel.close(new BusError('silent')), LIMIT_MS);
-    const socket = security.connect({ host, port: busPort });
+    const lookup = lookupOption((one) => hostLookups.lookUp(one, AbortSignal.timeout(LIMIT_MS)));
+    const socket = security.connect({ host, port: busPort, lookup });
     const channel: Channel = new Channel(socket, new Handshake('dialer', security, self), {
       opened: () => {
         channel.send(FrameType.MESSAGE, Buffer.from(JSON.stringify(message)));

@@ -1,6 +1,6 @@
 /**
  * The kinds of streams between nodes, and their limits. Replication goes to a few nodes and may be as large as a value;
- * publications go to all nodes and may be lost. They share nothing, so neither delays the other, nor heartbeats.
+ * publications go to all nodes and may be lost. They share nothing, so neither fills the other's queue.
  */
 
 import { MAX_KEY_BYTES, MAX_VALUE_BYTES } from '../../store/index.js';
@@ -11,8 +11,6 @@ const KIB = 1024;
 const MIB = 1024 * KIB;
 
 export interface StreamKind {
-  /** For log messages. */
-  readonly name: string;
   readonly purpose: StreamPurpose;
   /** In each direction. */
   readonly maxStreams: number;
@@ -21,18 +19,13 @@ export interface StreamKind {
   readonly maxQueuedBytes: number;
   /** Received bytes of incomplete messages, of all nodes. */
   readonly maxPartialBytes: number;
-  /** Bytes on their way between the threads. Beyond it the other thread hangs, or a node sends too much. */
-  readonly windowBytes: number;
-  /** Bytes sent per turn of the event loop, to all nodes: less than a millisecond of work. */
-  readonly budgetBytes: number;
 }
 
 /** The largest write and the largest entry of a full sync in one batch. */
 const MAX_REPLICATION_BYTES = 2 * (MAX_VALUE_BYTES + MAX_KEY_BYTES) + 2 * MIB;
 
 export const REPLICATION: StreamKind = Object.freeze({
-  name: 'replication',
-  purpose: 'stream',
+  purpose: 'replication',
   // A node has one primary or a few replicas, and some more for a while after role changes.
   maxStreams: 64,
   maxMessageBytes: MAX_REPLICATION_BYTES,
@@ -40,24 +33,20 @@ export const REPLICATION: StreamKind = Object.freeze({
   maxQueuedBytes: 8 * MIB,
   // One message of the largest size.
   maxPartialBytes: MAX_REPLICATION_BYTES,
-  // One message of the largest size, and some windows of several replicas.
-  windowBytes: MAX_REPLICATION_BYTES + 64 * MIB,
-  budgetBytes: 256 * KIB,
 });
 
 /** Channel and message. By default a subscriber with more unread data is closed. */
 export const MAX_PUBLICATION_BYTES = 32 * MIB;
 /** Publications of one turn are sent as one batch of up to this size. */
 export const PUBLICATION_BATCH_BYTES = 64 * KIB;
+/** A node drops received publications while more than this waits to be delivered to its subscribers. */
+export const MAX_UNDELIVERED_BYTES = 16 * MIB;
 
 export const PUBLICATIONS: StreamKind = Object.freeze({
-  name: 'publications',
   purpose: 'publications',
   maxStreams: MAX_TOPOLOGY_NODES,
   maxMessageBytes: MAX_PUBLICATION_BYTES + PUBLICATION_BATCH_BYTES,
   // About a tenth of a second at full speed.
   maxQueuedBytes: 16 * MIB,
   maxPartialBytes: 2 * (MAX_PUBLICATION_BYTES + PUBLICATION_BATCH_BYTES),
-  windowBytes: 16 * MIB,
-  budgetBytes: 256 * KIB,
 });

@@ -151,6 +151,8 @@ export class FakeMember implements ClusterMember {
 
   flushSoon(): void {}
 
+  onNodeTick(): void {}
+
   forward({ block, channelAt, channelLength, messageAt, messageLength }: Publication): void {
     this.forwarded.push([
       byteString(block, channelAt, channelLength),

@@ -37,6 +37,8 @@ export interface ClusterMember {
   readonly offset: number;
   /** Sends pending writes to replicas without delay, since a client waits for their confirmation. */
   flushSoon(): void;
+  /** Called ten times a second, outside of an event. */
+  onNodeTick(): void;
   /** On a primary: all in-sync replicas have every write up to this offset. */
   readonly confirmed: number;
   /** On a primary: the backlog is full, so writes wait until replicas have caught up and `hasRoom` is called. */

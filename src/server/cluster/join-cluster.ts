@@ -8,6 +8,7 @@ import { AgentClient } from './agent/main/agent-client.js';
 import { ClusterAdmin } from './cluster-admin.js';
 import type { ClusterMember } from './cluster-member.js';
 import { busSettingsOf, type ResolvedClusterOptions } from './cluster-options.js';
+import { DataStreams } from './data-streams.js';
 import { JoinError } from './join-error.js';
 import { ShardHost, type ShardHostNode } from './shard-host.js';
 
@@ -63,12 +64,21 @@ async function joinOn(node: JoiningNode, cluster: ResolvedClusterOptions, port: 
     // Errors of the system or the folder have a code; all others are bugs.
     throw error.code === undefined ? error : new JoinError(error.message, { cause: error });
   });
-  const member = new ShardHost(node, agent);
+  const member = new ShardHost(node, agent, new DataStreams(agent, place.security));
   node.enterCluster(member, new ClusterAdmin(member, new DiskProbe(place.folder), cluster.machinePorts));
+  if (host === '0.0.0.0') void warnIfOnlyIpv6(agent, announceHost);
   const { acceptedVersion } = await agent.status();
   // After a restart the other nodes will soon tell the current topology.
   if (acceptedVersion > 0) node.gate?.expectChange(KNOWN_WITHIN_MS);
   return { port, member };
+}
+
+async function warnIfOnlyIpv6(agent: AgentClient, announceHost: string): Promise<void> {
+  const addresses = await agent.lookUp(announceHost).catch(() => []);
+  if (addresses.length === 0 || addresses.some(({ family }) => family === 4)) return;
+  agent.log.warn(
+    `This node listens only on IPv4, but the host that it announces, ${announceHost}, has only IPv6 addresses. Nobody can reach it there. Set the host to :: instead of 0.0.0.0.`,
+  );
 }
 
 /** In a bundle the file of the worker cannot be found, or has no URL. */

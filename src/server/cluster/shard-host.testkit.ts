@@ -1,5 +1,4 @@
 /** A ShardHost with a fake agent: the test sends it topologies, leases and messages, and sees what it sends. */
-import assert from 'node:assert/strict';
 import type { ReplicationMessage } from '../../cluster/index.js';
 import type { NodeLife, Topology, TopologyChange, TopologyNode } from '../../topology/index.js';
 import type { Log, NodeOptions } from '../config/options.js';
@@ -10,7 +9,7 @@ import { hostClocks } from './host-clocks.js';
 import type { EffectGroup } from './replication/effects.js';
 import { encodeReplication, ReplicationDecoder } from './replication/replication-codec.js';
 import { nodeOf } from './replication/stores.testkit.js';
-import { type ShardAgent, ShardHost } from './shard-host.js';
+import { type ShardAgent, ShardHost, type ShardStreams } from './shard-host.js';
 
 const MEMORY_BYTES = 32 * 2 ** 20;
 /** Longer than a test takes. */
@@ -18,7 +17,9 @@ const LEASE_MS = 600_000;
 
 type Message = ReplicationMessage<EffectGroup>;
 
-class FakeAgent implements ShardAgent {
+class FakeAgent implements ShardAgent, ShardStreams {
+  onSilent: ShardAgent['onSilent'] = () => {};
+  readonly lookUp: ShardAgent['lookUp'] = async () => [];
   readonly self: TopologyNode;
   topology: Topology | undefined;
   readonly deadNodes: ReadonlySet<never> = new Set();
@@ -29,14 +30,14 @@ class FakeAgent implements ShardAgent {
   readonly wanted: TopologyChange[] = [];
   onTopology: ShardAgent['onTopology'] = () => {};
   onDeadNodes: ShardAgent['onDeadNodes'] = () => {};
-  onReplication: ShardAgent['onReplication'] = () => {};
-  onReplicationProgress: ShardAgent['onReplicationProgress'] = () => {};
-  onPublications: ShardAgent['onPublications'] = () => () => true;
-  onPublicationsDropped: ShardAgent['onPublicationsDropped'] = () => {};
+  onReplication: ShardStreams['onReplication'] = () => {};
+  onReplicationProgress: ShardStreams['onReplicationProgress'] = () => {};
+  onPublications: ShardStreams['onPublications'] = () => () => true;
+  onPublicationsDropped: ShardStreams['onPublicationsDropped'] = () => {};
   onDeath: ShardAgent['onDeath'] = () => {};
   /** Published batches, with the nodes they go to. */
   readonly published: [to: readonly string[], batch: Uint8Array][] = [];
-  isFull = false;
+  declare readonly bus: never;
   isInEvent = false;
   readonly #decoder = new ReplicationDecoder();
 
@@ -56,15 +57,18 @@ class FakeAgent implements ShardAgent {
     this.isInEvent = isInEvent;
   }
 
-  roomForReplication(): undefined {}
+  room(length: number): Uint8Array {
+    return new Uint8Array(length);
+  }
+
+  tick(): void {}
 
   sendReplication(_to: string, message: Uint8Array): void {
     this.sent.push(this.#decoder.decode(message));
   }
 
-  sendPublications(to: readonly string[], batch: Uint8Array): boolean {
-    if (!this.isFull) this.published.push([to, batch]);
-    return !this.isFull;
+  sendPublications(to: readonly string[], batch: Uint8Array): void {
+    this.published.push([to, batch]);
   }
 
   async propose(changes: readonly TopologyChange[]): ReturnType<ShardAgent['propose']> {
@@ -96,7 +100,7 @@ export class HostedNode {
     this.#worker = new SharedState(memory);
     this.node = nodeOf(MEMORY_BYTES, options);
     this.agent = new FakeAgent(self, new SharedState(memory), this.node.log);
-    this.member = new ShardHost(this.node, this.agent);
+    this.member = new ShardHost(this.node, this.agent, this.agent);
     this.node.enterCluster(this.member);
   }
 
@@ -122,8 +126,6 @@ export class HostedNode {
   }
 
   hear(from: NodeLife, message: Message): void {
-    const bytes = encodeReplication(message);
-    assert.ok(bytes.buffer instanceof ArrayBuffer);
-    this.agent.onReplication(from, new Uint8Array(bytes.buffer));
+    this.agent.onReplication(from, encodeReplication(message));
   }
 }

@@ -2,9 +2,9 @@
  * A node's copy of a shard: connects the agent, the replication protocol (ShardCopy) and the store. The simulator
  * drives the same parts in test/sim/cluster/simulated-node.ts.
  *
- *   AgentClient ──topology, messages──> ShardCopy ──role, writes to apply──> ShardStore
- *               <──messages, proposals──    │    <──captured changes────────
- *                                           └──confirmed, changed──> gate
+ *   AgentClient <──topology, proposals──> ShardCopy ──role, writes to apply──> ShardStore
+ *   DataStreams <──messages─────────────>    │    <──captured changes────────
+ *                                            └──confirmed, changed──> gate
  *
  * While slots move between shards, move/move-host.ts sends and receives their keys on the same streams.
  *
@@ -25,10 +25,12 @@ import {
 } from '../../cluster/index.js';
 import type { NodeId, NodeLife, SlotSpan, Topology, TopologyNode } from '../../topology/index.js';
 import { BusError } from '../bus/bus-error.js';
+import { TICK_MS as NODE_TICK_MS } from '../cron.js';
 import type { Publication } from '../pubsub/publication-codec.js';
 import { Publications, type PublicationsNode } from '../pubsub/publications.js';
 import type { AgentClient } from './agent/main/agent-client.js';
 import type { ClusterMember, Follower, MemberListener } from './cluster-member.js';
+import type { DataStreams } from './data-streams.js';
 import { decodeMove, isMoveMessage } from './move/move-codec.js';
 import { MoveHost, type MoveHostNode } from './move/move-host.js';
 import { type EffectGroup, groupBytes, groupMemory, releaseGroup } from './replication/effects.js';
@@ -39,8 +41,12 @@ import { backlogBudget, ShardStore, type ShardStoreNode } from './replication/sh
 import { handOver, waitForHeldReplies } from './run-hand-over.js';
 
 const TICK_MS = 50;
-/** This thread has stalled if it has not ticked for this long. */
-const STALL_MS = 2 * TICK_MS;
+/** A copy that is healthy, and has had no write for this long, has no timer of its own. It ticks with the node instead. */
+const CALM_AFTER_MS = 1_000;
+/** With ticks of the node, a healthy replica lags by less than this. */
+const CALM_LAG_MS = 240;
+/** This thread has stalled if a tick is this late. */
+const STALL_MS = TICK_MS;
 /** How long writes wait after a stall. Removing a failed replica from the in-sync set can then take over a second. */
 const CATCH_UP_MS = 2_000;
 /** A hand-over succeeds or fails within this time. */
@@ -52,6 +58,7 @@ const COMMIT_MS = 250;
 
 type Message = ReplicationMessage<EffectGroup>;
 export type ShardAgent = Pick<AgentClient, keyof AgentClient>;
+export type ShardStreams = Pick<DataStreams, keyof DataStreams>;
 
 const noListener: MemberListener = { confirmed() {}, hasRoom() {}, changed() {} };
 
@@ -62,6 +69,7 @@ export interface ShardHostNode extends ShardStoreNode, PublicationsNode, MoveHos
 export class ShardHost implements ClusterMember {
   readonly self: TopologyNode;
   readonly agent: ShardAgent;
+  readonly streams: ShardStreams;
   readonly copy: ShardCopy<EffectGroup>;
   listener: MemberListener = noListener;
   deadNodes: ReadonlySet<string> = new Set();
@@ -76,7 +84,10 @@ export class ShardHost implements ClusterMember {
   readonly #outbox: Outbox<Message>;
   /** Attach requests to be answered in the next turn of the loop. */
   readonly #attaches = new Map<NodeId, { readonly from: NodeLife; readonly message: Message }>();
+  #isRunning = false;
   #timer: NodeJS.Timeout | undefined;
+  #calmAtMs = 0;
+  #tickedOffset = 0;
   #tickedMs = Number.POSITIVE_INFINITY;
   /** The time of the last tick that followed a stall. */
   #stalledMs = Number.NEGATIVE_INFINITY;
@@ -88,9 +99,10 @@ export class ShardHost implements ClusterMember {
   /** Writes are blocked until the lease is released. */
   #isHandingOver = false;
 
-  constructor(node: ShardHostNode, agent: ShardAgent) {
+  constructor(node: ShardHostNode, agent: ShardAgent, streams: ShardStreams) {
     this.#node = node;
     this.agent = agent;
+    this.streams = streams;
     this.self = agent.self;
     this.#refusals = new RefusalLog(agent.log);
     const backlogBytes = backlogBudget(node.store.maxBytes);
@@ -110,24 +122,22 @@ export class ShardHost implements ClusterMember {
     this.#moves = new MoveHost(node, this, this.#store);
     this.#balancer = new PrimaryBalancer(agent.self);
     this.#outbox = {
-      send: (to, message) =>
-        agent.sendReplication(
-          to,
-          encodeToSend(message, (bytes) => agent.roomForReplication(bytes)),
-        ),
+      send: (to, message) => streams.sendReplication(to, encodeToSend(message, streams.room)),
       persist() {},
       sendAfterPersist() {},
       note: (text) => agent.log.info(text),
     };
     agent.onTopology = (topology) => this.#learn(topology);
-    agent.onReplication = (from, bytes) => this.#receive(from, bytes);
-    agent.onReplicationProgress = (from) => this.copy.arriving(from, this.#clocks());
-    this.#publications = new Publications(node, agent.log, (to, batch) => agent.sendPublications(to, batch));
-    agent.onPublications = (from, batch) => {
+    streams.onReplication = (from, bytes) => this.#receive(from, bytes);
+    streams.onReplicationProgress = (from) => this.copy.arriving(from, this.#clocks());
+    this.#publications = new Publications(node, agent.log, (to, batch) =>
+      streams.sendPublications(to, batch),
+    );
+    streams.onPublications = (from, batch) => {
       const deliver = this.#publications.receive(from, batch);
       return () => this.#event(deliver);
     };
-    agent.onPublicationsDropped = (count) => void (node.stats.publicationsDropped += count);
+    streams.onPublicationsDropped = (count) => void (node.stats.publicationsDropped += count);
     agent.onDeadNodes = (nodes) => {
       this.deadNodes = new Set(nodes);
       this.#updateReceivers();
@@ -137,7 +147,12 @@ export class ShardHost implements ClusterMember {
 
   start(): void {
     if (this.agent.topology !== undefined) this.#learn(this.agent.topology);
-    this.#timer = setInterval(() => this.#tick(), TICK_MS);
+    this.#isRunning = true;
+    this.#stayAlert();
+  }
+
+  onNodeTick(): void {
+    if (this.#isRunning && this.#timer === undefined) this.#tick();
   }
 
   get topology(): Topology | undefined {
@@ -273,14 +288,17 @@ export class ShardHost implements ClusterMember {
   }
 
   #stop(): void {
+    this.#isRunning = false;
     clearInterval(this.#timer);
     this.#flushes.stop();
     this.#moves.stop();
+    void this.streams.close();
   }
 
   #tick(): void {
     this.agent.alive();
     const nowMs = this.#clocks().monotonicMs;
+    this.streams.tick(nowMs);
     this.#stalledMs = this.#lastStallMs(nowMs);
     this.#tickedMs = nowMs;
     const holdsLease = this.#updateLease();
@@ -290,11 +308,30 @@ export class ShardHost implements ClusterMember {
     this.flush();
     const successor = this.#balancer.tick(this.topology, this.#clocks());
     if (successor !== undefined) void this.#balance(successor);
+    if (!this.#isQuiet()) this.#stayAlert();
+    else if (nowMs >= this.#calmAtMs) {
+      clearInterval(this.#timer);
+      this.#timer = undefined;
+    }
+    this.#tickedOffset = this.offset;
+  }
+
+  #isQuiet(): boolean {
+    if (this.offset !== this.#tickedOffset || this.#moves.mover.isMoving) return false;
+    if (this.role !== 'primary') return this.role === 'none' || this.staleMs() < 2 * CALM_LAG_MS;
+    return this.#heldLease && this.followers.every(({ isInSync, lagMs }) => isInSync && lagMs < CALM_LAG_MS);
+  }
+
+  #stayAlert(): void {
+    const nowMs = this.#clocks().monotonicMs;
+    this.#calmAtMs = nowMs + CALM_AFTER_MS;
+    if (this.#isRunning) this.#timer ??= setInterval(() => this.#tick(), TICK_MS);
   }
 
   /** Returns the last time at which this thread was stalled, which is now if a tick is overdue. */
   #lastStallMs(nowMs: number): number {
-    return nowMs - this.#tickedMs > STALL_MS ? nowMs : this.#stalledMs;
+    const intervalMs = this.#timer === undefined ? NODE_TICK_MS : TICK_MS;
+    return nowMs - this.#tickedMs > intervalMs + STALL_MS ? nowMs : this.#stalledMs;
   }
 
   async #balance(successor: NodeId): Promise<void> {
@@ -315,6 +352,7 @@ export class ShardHost implements ClusterMember {
   }
 
   #learn(topology: Topology): void {
+    this.#stayAlert();
     this.#updateReceivers();
     this.#event(() => {
       this.#updateLease();

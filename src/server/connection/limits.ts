@@ -58,6 +58,10 @@ export class Limits implements OutputOwner {
     this.#node = node;
   }
 
+  get maxClientsBytes(): number {
+    return this.#node.config.maxClientsBytes;
+  }
+
   outputGrew(session: Session): void {
     const unsent = unsentBytes(session);
     if (this.#exceedsOutput(session, unsent)) {

@@ -1,5 +1,7 @@
 /**
  * Listens, and opens a session for each connection, if there are not too many. With a certificate only TLS is accepted.
+ *
+ * In a cluster, other nodes open their streams to this port too. The first byte tells those from clients.
  */
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
@@ -11,7 +13,8 @@ import { certificateWarnings } from './certificate-chain.js';
 import { SPARE_DESCRIPTORS } from './descriptor-limit.js';
 import { type Receive, serveConnections } from './fast-sockets.js';
 import { nextReadBytes, READ_BYTES } from './read-size.js';
-import { Handshakes } from './tls-acceptor.js';
+import { STREAM_MARK } from './stream-mark.js';
+import { Handshakes, MAX_HANDSHAKES } from './tls-acceptor.js';
 import type { TlsOptions } from './tls-options.js';
 import { TlsWire, type Wire } from './wire.js';
 
@@ -20,16 +23,26 @@ const TLS_HANDSHAKE = 0x16;
 const NO_TLS = '-ERR this port does not speak TLS\r\n';
 /** Further refusals are logged at the level `debug`. */
 const MAX_WARNINGS = 1_000;
+/** A full cluster node waits this long for the first byte before it refuses a connection, which may be a stream. */
+const FULL_WAIT_MS = 250;
+/** How long a cluster node with TLS waits for the first byte. */
+const TLS_WAIT_MS = 10_000;
+/** One read of a stream takes a whole batch, and keeps clients waiting for a few milliseconds at most. */
+const STREAM_READ_BYTES = 1024 * 1024;
 
 type ListenerNode = Pick<CommandNode, 'options' | 'clock' | 'log' | 'config' | 'stats' | 'sessions'> & {
   readonly intake: Intake;
 };
 
 export class Listener {
+  /** Takes the streams of other nodes. Undefined on a standalone node. */
+  streams: { accept(socket: Socket): (chunk: Buffer) => void } | undefined;
   readonly #node: ListenerNode;
   readonly #server: Server;
   readonly #logLimit = new LogLimit({ maxLines: MAX_WARNINGS });
   readonly #handshakes: Handshakes | undefined;
+  /** The connections that have no session, and whose first byte is awaited. The oldest comes first. */
+  readonly #undecided = new Map<Socket, { readonly timer: NodeJS.Timeout; readonly giveUp: () => void }>();
 
   constructor(node: ListenerNode) {
     this.#node = node;
@@ -63,7 +76,7 @@ export class Listener {
     await once(server.listen({ host, port, backlog }), 'listening');
     server.on('error', (error) => this.#node.log.error(`Failed to accept a connection: ${error.message}.`));
     const handshakes = this.#handshakes;
-    if (handshakes !== undefined) server.on('connection', (socket) => handshakes.begin(socket));
+    if (handshakes !== undefined) server.on('connection', (socket) => this.#acceptTls(socket, handshakes));
     else serveConnections(server, publicSocketsOnly, (socket, wire) => this.#acceptPlain(socket, wire));
     return (server.address() as AddressInfo).port;
   }
@@ -74,6 +87,7 @@ export class Listener {
 
   closeHandshakes(): void {
     this.#handshakes?.closeAll();
+    for (const socket of this.#undecided.keys()) socket.destroy();
   }
 
   renewTls(tls: TlsOptions): void {
@@ -94,9 +108,10 @@ export class Listener {
   }
 
   #acceptPlain(socket: Socket, wire: Wire): Receive {
+    const node = this.#node;
+    if (this.streams !== undefined && this.#isFull) return this.#acceptOnlyStream(socket);
     const session = this.#open(socket, wire);
     if (session === undefined) return ignore;
-    const node = this.#node;
     let readBytes = READ_BYTES;
     const receive: Receive = (block, end) => {
       node.intake.receive(session, block, end);
@@ -107,11 +122,89 @@ export class Listener {
       return nextBytes;
     };
     let take: Receive = (block, end) => {
-      take = block.bytes[0] === TLS_HANDSHAKE ? ignore : receive;
+      if (this.streams !== undefined && block.bytes[0] === STREAM_MARK) {
+        node.sessions.release(session);
+        take = this.#acceptStream(socket);
+      } else take = block.bytes[0] === TLS_HANDSHAKE ? ignore : receive;
       if (take === ignore) this.#refuseTls(socket);
       return take(block, end);
     };
     return (block, end) => take(block, end);
+  }
+
+  /** Clients must not be able to keep a replica from connecting. */
+  #acceptOnlyStream(socket: Socket): Receive {
+    this.#awaitFirstByte(socket, FULL_WAIT_MS, SPARE_DESCRIPTORS / 2, () => this.#refuseClient(socket));
+    let take: Receive = (block, end) => {
+      take = ignore;
+      if (!this.#decide(socket)) return undefined;
+      if (block.bytes[0] === STREAM_MARK) take = this.#acceptStream(socket);
+      else this.#refuseClient(socket);
+      return take(block, end);
+    };
+    return (block, end) => take(block, end);
+  }
+
+  #acceptTls(socket: Socket, handshakes: Handshakes): void {
+    if (this.streams === undefined) {
+      handshakes.begin(socket);
+      return;
+    }
+    this.#awaitFirstByte(socket, TLS_WAIT_MS, MAX_HANDSHAKES, () => socket.destroy());
+    socket.once('end', () => this.#decide(socket) && socket.destroy());
+    socket.once('data', (first: Buffer) => {
+      if (!this.#decide(socket)) return;
+      if (first[0] === STREAM_MARK) {
+        const receive = this.#acceptStream(socket);
+        socket.on('data', (chunk: Buffer) => receive(new Block(chunk), chunk.length));
+        receive(new Block(first), first.length);
+      } else {
+        socket.pause().unshift(first);
+        handshakes.begin(socket);
+      }
+    });
+  }
+
+  /** Calls `giveUp` unless `#decide` is called within `waitMs`, and before `most` other connections wait. */
+  #awaitFirstByte(socket: Socket, waitMs: number, most: number, giveUp: () => void): void {
+    const expire = (): void => void (this.#decide(socket) && giveUp());
+    const [oldest] = this.#undecided.values();
+    if (this.#undecided.size >= most) oldest?.giveUp();
+    this.#undecided.set(socket, { timer: setTimeout(expire, waitMs).unref(), giveUp: expire });
+    socket.on('error', ignore).once('close', () => this.#decide(socket));
+  }
+
+  /** Returns false if the connection was given up before. */
+  #decide(socket: Socket): boolean {
+    clearTimeout(this.#undecided.get(socket)?.timer);
+    return this.#undecided.delete(socket);
+  }
+
+  /** Returns the function that receives the bytes of the stream, beginning with its mark. */
+  #acceptStream(socket: Socket): Receive {
+    socket.allowHalfOpen = false;
+    const receive = this.streams?.accept(socket) ?? ignore;
+    let from = 1;
+    return (block, end) => {
+      if (end > from) receive((block.bytes as Buffer).subarray(from, end));
+      from = 0;
+      // After a read that fills its buffer, libuv reads up to 31 more times before it turns to other sockets.
+      if (end === STREAM_READ_BYTES) {
+        socket.pause();
+        setImmediate(() => socket.resume());
+      }
+      return STREAM_READ_BYTES;
+    };
+  }
+
+  get #isFull(): boolean {
+    return this.#node.sessions.size >= this.#node.config.maxClients;
+  }
+
+  #refuseClient(socket: Socket): void {
+    this.#node.stats.rejectedConnections++;
+    socket.end('-ERR max number of clients reached\r\n');
+    socket.destroySoon();
   }
 
   #refuseTls(socket: Socket): void {
@@ -130,10 +223,8 @@ export class Listener {
   #open(socket: Socket, wire: Wire): CommandSession | undefined {
     const node = this.#node;
     socket.on('error', ignore);
-    if (node.sessions.size >= node.config.maxClients) {
-      node.stats.rejectedConnections++;
-      socket.end('-ERR max number of clients reached\r\n');
-      socket.destroySoon();
+    if (this.#isFull) {
+      this.#refuseClient(socket);
       return undefined;
     }
     node.stats.connections++;

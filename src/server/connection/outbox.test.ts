@@ -21,6 +21,16 @@ test('replies and pushes are sent at the end of the turn, with one write for eac
     assert.equal(subscriber.session.out, inside.outbox.idle);
   }));
 
+test('many subscribers get one write each for the messages of a turn', () =>
+  withNode({}, async ({ inside }) => {
+    const [a, b, ...subscribers] = Array.from({ length: 200 }, () => new DirectClient(inside));
+    for (const subscriber of subscribers) subscriber.send(encodeAll(['SUBSCRIBE', 'c']));
+    for (const publisher of [a, b]) publisher.arrive(encodeAll(['PUBLISH', 'c', 'm']));
+    await endOfTurn();
+    const both = encodeAll(['message', 'c', 'm'], ['message', 'c', 'm']);
+    for (const subscriber of subscribers) assert.deepEqual(subscriber.takeWrites(), [both]);
+  }));
+
 test('the only client of a node gets its replies at once', () =>
   withNode({}, async ({ inside }) => {
     const client = new DirectClient(inside);

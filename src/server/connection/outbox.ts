@@ -36,11 +36,15 @@ const LARGEST_KEPT_BYTES = 512 * 1024;
 const KEPT_BYTES = 8 * 1024 * 1024;
 /** The most output that is gathered for clients other than the senders of the commands. Their buffers may be twice as large. */
 const FAN_OUT_BYTES = KEPT_BYTES / 2;
-/** How many clients, and how much output, may wait for the end of a turn. More would not fit into the CPU's cache. */
+/**
+ * How many clients, and how much of their output, may wait for the end of a turn. More would not fit into the CPU's cache.
+ * Clients that only receive pushes do not count: a write to each of them costs far more than a cache miss.
+ */
 const MOST_GATHERED = 64;
 const MOST_GATHERED_BYTES = 256 * 1024;
 /** Output is sent when it reaches this size. The margin lets the last reply fit into a writer that is reused. */
 export const FLUSH_BYTES = LARGEST_KEPT_BYTES - 32 * 1024;
+const LARGEST_DOUBLED_BYTES = 4 * 1024 * 1024;
 /** For the largest transaction and one more value of maximum size. */
 const MAX_WRITER_BYTES = 1536 * 1024 * 1024;
 
@@ -53,6 +57,8 @@ export class OutputOverflow extends Error {
 }
 
 export interface OutputOwner {
+  /** 0 means no limit. */
+  readonly maxClientsBytes: number;
   outputGrew(session: Session): void;
   outputDrained(session: Session): void;
   /** All output is sent, and the session is to be closed. */
@@ -81,10 +87,12 @@ export class Outbox {
   #fanOutBytes = 0;
   #flushes = 0;
   #lastServed = 0;
+  /** The clients that were served since the last flush. */
+  #servedCount = 0;
 
   constructor(owner: OutputOwner, pool: BlockPool) {
     this.#owner = owner;
-    this.#blocks = new ReplyBlocks(pool);
+    this.#blocks = new ReplyBlocks(pool, owner);
     this.discarded = new ReplyWriter(this.#blocks, DISCARDED_BYTES);
   }
 
@@ -199,6 +207,7 @@ export class Outbox {
     }
     this.#flushed = 0;
     this.#dirtyCount = 0;
+    this.#servedCount = 0;
     this.#gatheredBytes = 0;
     this.#fanOutBytes = 0;
   }
@@ -216,9 +225,9 @@ export class Outbox {
   gathers(session: Session): boolean {
     this.#gatheredBytes += session.out.length;
     // A client that is served twice in a row is probably the only one. Waiting would cost it 4 us of CPU.
-    if (session.id === this.#lastServed) return false;
+    if (session.id === this.#lastServed && this.#dirtyCount < MOST_GATHERED) return false;
     this.#lastServed = session.id;
-    return this.#dirtyCount < MOST_GATHERED && this.#gatheredBytes < MOST_GATHERED_BYTES;
+    return ++this.#servedCount < MOST_GATHERED && this.#gatheredBytes < MOST_GATHERED_BYTES;
   }
 
   sent(session: Session): void {
@@ -233,8 +242,10 @@ export class Outbox {
     session.inFlightBytes = 0;
     session.inFlight = NO_BLOCK;
     this.unmute(session);
-    // If a command is still writing, its writer must not be reused for another client.
+    // If a command is still writing, its writer must not be reused for another client until it has finished.
     if (!isWriting(session)) this.#release(session);
+    else if (session.out.length > LARGEST_DOUBLED_BYTES)
+      queueMicrotask(this.#giveBack.bind(this, session.out));
     session.out = this.discarded;
   }
 
@@ -330,26 +341,48 @@ export function unsentBytes(session: Session): number {
 /** The memory of the client's output. A slow client holds whole buffers, however little they contain. */
 export function outputBytes({ inFlightBytes, inFlight, out }: Session): number {
   if (inFlightBytes === 0) return out.length;
-  // A reused buffer takes all of its memory. A larger one is new, so only the part that was written does.
-  const heldBytes = Math.max(inFlightBytes, Math.min(inFlight.bytes.length, LARGEST_KEPT_BYTES));
-  return heldBytes + out.block.bytes.length + 2 * WRITER_HEAP_BYTES;
+  return heldBytes(inFlight, inFlightBytes) + heldBytes(out.block, out.length) + 2 * WRITER_HEAP_BYTES;
+}
+
+/** A reused buffer takes all of its memory. Of a larger one, only the part that was written does. */
+function heldBytes({ bytes }: Block, written: number): number {
+  return Math.max(written, Math.min(bytes.length, LARGEST_KEPT_BYTES));
 }
 
 /** Beyond the sizes of the pool, new blocks are not filled with zeros. */
+/**
+ * A writer that kept doubling would leave as much garbage as its reply has bytes, which no limit counts. A large one therefore
+ * grows once, to the most that a client may use. Only the pages that are written take memory.
+ */
 class ReplyBlocks implements BlockSource {
   readonly #pool: BlockPool;
+  readonly #owner: OutputOwner;
+  /** The last such block. The next large reply uses it, unless the garbage collector has freed it by then. */
+  #spare: WeakRef<Block> | undefined;
 
-  constructor(pool: BlockPool) {
+  constructor(pool: BlockPool, owner: OutputOwner) {
     this.#pool = pool;
+    this.#owner = owner;
   }
 
   take(bytes: number, least = bytes): Block {
     if (bytes <= LARGEST_POOLED_BYTES) return this.#pool.take(bytes);
     if (least > MAX_WRITER_BYTES) throw new OutputOverflow(least);
-    return new Block(Buffer.allocUnsafeSlow(Math.min(bytes, MAX_WRITER_BYTES)));
+    const isGrowing = bytes > least && bytes > LARGEST_DOUBLED_BYTES;
+    const size = Math.min(isGrowing ? Math.max(bytes, this.#largestBytes) : bytes, MAX_WRITER_BYTES);
+    const spare = isGrowing ? this.#spare?.deref() : undefined;
+    if (spare?.bytes.length !== size) return new Block(Buffer.allocUnsafeSlow(size));
+    this.#spare = undefined;
+    return spare;
+  }
+
+  /** The margin is for what is written between two checks of the limit. */
+  get #largestBytes(): number {
+    return Math.min(this.#owner.maxClientsBytes + LARGEST_DOUBLED_BYTES, MAX_WRITER_BYTES);
   }
 
   give(block: Block): void {
-    this.#pool.give(block);
+    if (block.bytes.length === this.#largestBytes) this.#spare = new WeakRef(block);
+    else this.#pool.give(block);
   }
 }

@@ -1,6 +1,6 @@
 /** Limits apply while a large reply or a long list of subscriptions is built, not only afterwards. */
 import assert from 'node:assert/strict';
-import { test } from 'vitest';
+import { test, vi } from 'vitest';
 import { withMember } from '../cluster/cluster-member.testkit.js';
 import { defaults } from '../config/options.js';
 import { DirectClient, encodeAll } from '../dispatch/direct-client.testkit.js';
@@ -104,5 +104,17 @@ test('CLIENT LIST lists a client once, however often its id is repeated', async 
     const client = new DirectClient(inside);
     const reply = client.send(encodeAll(['CLIENT', 'LIST', 'ID', ...times(100, String(client.session.id))]));
     assert.equal(reply.split(' addr=').length, 2);
+  });
+});
+
+test('refused replies share one large buffer, instead of leaving one of each size behind', async () => {
+  await withNode({ clock, maxClientsBytes: 32 * MIB }, async ({ inside }) => {
+    new DirectClient(inside).send(encodeAll(['SET', 'large', 'v'.repeat(100_000)]));
+    const allocate = vi.spyOn(Buffer, 'allocUnsafeSlow');
+    for (let round = 0; round < 3; round++) {
+      builtBytes(inside, ['MGET', ...times(400, 'large')]);
+      await undefined;
+    }
+    assert.equal(allocate.mock.calls.filter(([bytes]) => bytes > 4 * MIB).length, 1);
   });
 });

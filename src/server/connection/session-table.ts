@@ -114,6 +114,11 @@ export class SessionTable<S extends Session = Session> {
     session.socket.destroy();
   }
 
+  /** Ends a session that has not received anything, and leaves its socket open. */
+  release(session: Session): void {
+    this.#forget(session);
+  }
+
   /** Called when all output is sent. */
   finish(session: Session): void {
     if (!this.lingers) {

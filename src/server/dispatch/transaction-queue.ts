@@ -21,20 +21,46 @@ const MAX_BLOCK_BYTES = 64 * 1024;
 /** A larger request gets a block of its own, so that little of a shared block stays unused. */
 const MAX_SHARED_BYTES = MAX_BLOCK_BYTES / 16;
 
+/** This many finished transactions are kept for reuse, each with about 128 KB of blocks at most. */
+const KEPT_TRANSACTIONS = 16;
+const KEPT_BLOCKS = 8;
+
 const NO_BLOCK = Block.ofLength(0);
+/** The typed arrays of a new transaction would cost more than executing two commands. */
+const finished: Transaction<never>[] = [];
 
 export class Transaction<Command = CommandTraits> {
-  readonly commands: Command[] = [];
+  commands: Command[] = [];
   /** A request was refused, so EXEC will be. */
   broken = false;
   /** The memory of the queue. */
   bytes = 0;
   /** The block of each request, and its position there. */
-  readonly #blocks: Block[] = [];
-  readonly #positions: number[] = [];
+  #blocks: Block[] = [];
+  #positions: number[] = [];
   readonly #request = new Request();
   #shared = NO_BLOCK;
   #sharedEnd = 0;
+  /** The first shared blocks of earlier uses, and how many shared blocks this use has. */
+  readonly #kept: Block[] = [];
+  #sharedCount = 0;
+
+  static begin<Command>(): Transaction<Command> {
+    return finished.pop() ?? new Transaction<Command>();
+  }
+
+  /** Nothing may use the transaction or its requests afterwards. */
+  finish(): void {
+    const request = this.#request;
+    if (finished.length === KEPT_TRANSACTIONS || request.positionBytes > MAX_SHARED_BYTES) return;
+    this.commands = [];
+    this.#blocks = [];
+    this.#positions = [];
+    this.broken = false;
+    this.bytes = this.#sharedEnd = this.#sharedCount = 0;
+    this.#shared = request.block = NO_BLOCK;
+    finished.push(this as Transaction<unknown> as Transaction<never>);
+  }
 
   queue(command: Command, { block: source, count, starts, lengths }: Request): void {
     if (this.broken) return;
@@ -75,17 +101,18 @@ export class Transaction<Command = CommandTraits> {
   #reserveShared(bytes: number): number {
     const capacity = this.#shared.bytes.length;
     if (this.#sharedEnd + bytes > capacity) {
-      this.#shared = this.#allocate(
-        Math.max(bytes, MIN_BLOCK_BYTES, Math.min(2 * capacity, MAX_BLOCK_BYTES)),
-      );
+      const length = Math.max(bytes, MIN_BLOCK_BYTES, Math.min(2 * capacity, MAX_BLOCK_BYTES));
+      const n = this.#sharedCount++;
+      this.#shared = this.#allocate(length, this.#kept[n]);
+      if (n < KEPT_BLOCKS) this.#kept[n] = this.#shared;
       this.#sharedEnd = 0;
     }
     this.#sharedEnd += bytes;
     return this.#sharedEnd - bytes;
   }
 
-  #allocate(bytes: number): Block {
+  #allocate(bytes: number, kept?: Block): Block {
     this.bytes += BLOCK_OBJECT_BYTES + bytes;
-    return Block.ofLength(bytes);
+    return kept?.bytes.length === bytes ? kept : Block.ofLength(bytes);
   }
 }

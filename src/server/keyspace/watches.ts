@@ -4,7 +4,7 @@
  * A broken session watches no more keys until EXEC. WATCH removes the key if it has expired, so that its absence is no
  * later change. Costs nothing without watched keys, otherwise one string and one lookup per changed key.
  */
-import { Block, byteString } from '../../base/index.js';
+import { Block, byteString, writeByteString } from '../../base/index.js';
 import { MAX_KEY_BYTES, type Store } from '../../store/index.js';
 import type { Session, WatchedKeys } from '../connection/session.js';
 
@@ -12,6 +12,8 @@ export const ALL_DATABASES = -1;
 
 /** The memory of a watched key, without its bytes: mostly the set of its watchers. */
 const WATCH_BYTES = 360;
+/** EXEC looks its watched keys up in this block, unless they are longer. */
+const idBlock = Block.ofLength(1024);
 
 export class Watches {
   /** Called when the first key is watched, and when the last one is not any more. */
@@ -42,8 +44,9 @@ export class Watches {
     if (watched === undefined) return false;
     for (const id of watched.ids) {
       if (watched.broken) break;
-      const { db, key } = parseWatchId(id);
-      store.find(db, key, 0, key.bytes.length);
+      const block = id.length <= idBlock.bytes.length ? idBlock : Block.ofLength(id.length);
+      writeByteString(block, 0, id);
+      store.find(id.charCodeAt(0), block, 1, id.length - 1);
     }
     return watched.broken;
   }

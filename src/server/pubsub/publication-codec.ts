@@ -1,5 +1,5 @@
 /**
- * Encodes the publications of one turn in an array of its own, which can be transferred to another thread.
+ * Encodes the publications of one turn in an array of its own.
  *
  *   format (1 byte), count (4), then for each: channel length (4), message length (4), channel, message; little endian
  *

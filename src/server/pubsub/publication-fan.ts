@@ -1,5 +1,5 @@
 /**
- * Sends batches of publications to several nodes, each at its own speed. Runs in the thread of the bus.
+ * Sends batches of publications to several nodes, each at its own speed.
  *
  * What a slow node does not take is dropped and counted. If such nodes together hold more than MAX_HELD_BYTES, new
  * batches are dropped for all.

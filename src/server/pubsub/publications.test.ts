@@ -181,11 +181,7 @@ test('publications that do not fit are dropped and counted; the others arrive in
       [half, '2'],
     ],
   );
-  agent.isFull = true;
-  member.forward(publicationOf('c', '3'));
-  await nextTurn();
-  assert.equal(node.stats.publicationsDropped, 4);
   agent.onPublicationsDropped(5);
-  assert.equal(node.stats.publicationsDropped, 9);
+  assert.equal(node.stats.publicationsDropped, 7);
   await member.close();
 });

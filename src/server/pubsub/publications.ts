@@ -2,7 +2,7 @@
  * Forwards PUBLISH to all other nodes that serve clients, and delivers their publications to the subscribers here.
  *
  * Delivery is at most once: what cannot be sent is dropped and counted. A node's publications keep their order. They
- * are sent in batches, because a message between threads costs as much as hundreds of copies.
+ * are sent in batches, because a message between nodes costs as much as hundreds of copies.
  */
 import type { NodeId } from '../../topology/index.js';
 import { BusError } from '../bus/bus-error.js';
@@ -13,8 +13,7 @@ import { TURN_MS } from '../time-sliced-queue.js';
 import { decodePublications, type Publication, PublicationBatch } from './publication-codec.js';
 import type { PubSub } from './pubsub.js';
 
-/** Returns false if there is no room. */
-export type SendPublications = (to: readonly NodeId[], batch: Uint8Array<ArrayBuffer>) => boolean;
+export type SendPublications = (to: readonly NodeId[], batch: Uint8Array) => void;
 
 /** Delivers a part, and returns whether it was the last one. */
 export type Delivery = () => boolean;
@@ -90,8 +89,7 @@ export class Publications {
     const { stats } = this.#node;
     const batch = this.#batch.take();
     // The last other node may have left the cluster.
-    const isSent = nodes.length === 0 || this.#send(nodes, batch);
-    if (isSent) stats.publicationsSent += count * nodes.length;
-    else stats.publicationsDropped += count * nodes.length;
+    if (nodes.length > 0) this.#send(nodes, batch);
+    stats.publicationsSent += count * nodes.length;
   }
 }

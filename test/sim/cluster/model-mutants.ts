@@ -225,7 +225,6 @@ export const UNNOTICED: Readonly<Record<string, string>> = {
   'pending-outlives-term': 'the leader of the next term publishes its own value immediately',
   'any-cluster': 'the simulator has only one cluster',
   'duplicates-count': 'the simulator never copies a data directory',
-  'too-old-node-counts': 'only sim-too-old-node.long.test.ts has nodes that ignore an older one',
   'leads-after-missed-recovery': 'only sim-recovery.long.test.ts recovers a cluster',
   'recovery-unannounced': 'only sim-recovery.long.test.ts recovers a cluster',
   'data-outlives-recovery': 'only sim-recovery.long.test.ts recovers a cluster',

@@ -19,7 +19,6 @@ import {
 import {
   firstTopology,
   isRefusal,
-  lifeNumber,
   type NodeId,
   newIncarnation,
   type Topology,
@@ -54,8 +53,6 @@ export interface ClusterShape {
   /** Whether a node that has lost its disk comes back at the same address. */
   readonly keepsAddress: boolean;
   readonly hasHotKeys: boolean;
-  /** This node runs a release that is too old between its first and its second restart. */
-  readonly downgraded?: NodeId;
   /** This is set if an operator adds and removes shards. */
   readonly resize?: ResizeShape;
   /** Returns the survivors if an operator asks this node to recover the cluster now. */
@@ -81,13 +78,6 @@ const BALANCE = { calmMs: 1_000, pauseMs: 3_000 };
 const FORGET_AFTER_MS = 4_000;
 
 type ClusterEffects = Effects<Envelope, AgentState, ClusterFact>;
-
-/** A node that is too old does not know that, and tries to work with all others. */
-class EarlierAgent extends ClusterAgent {
-  protected override worksWith(): boolean {
-    return true;
-  }
-}
 
 export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
   readonly #self: TopologyNode;
@@ -123,11 +113,8 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
     effects: ClusterEffects,
   ) {
     const { id, disk, clocks, random } = host;
-    const isTooOld = lifeNumber(host.incarnation) === 2 && shape.downgraded === id;
     // The last two digits announce the level.
-    const incarnation = isTooOld
-      ? host.incarnation
-      : host.incarnation.slice(0, -2) + newIncarnation(1, 0).slice(-2);
+    const incarnation = host.incarnation.slice(0, -2) + newIncarnation(1, 0).slice(-2);
     this.#shape = shape;
     this.#nodes = nodes;
     this.#leaseMs = leaseMs;
@@ -146,8 +133,7 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
       .map(({ host, busPort }) => `${host}:${busPort}`);
     const forgetAfterMs = shape.forgets ? FORGET_AFTER_MS : Number.POSITIVE_INFINITY;
     const plan = { ...PLAN, forgetAfterMs };
-    const Agent = isTooOld ? EarlierAgent : ClusterAgent;
-    this.#agent = new Agent({ self: this.#self, saved, random, seeds, plan }, clocks);
+    this.#agent = new ClusterAgent({ self: this.#self, saved, random, seeds, plan }, clocks);
     this.#store = new MapStore(`${id} ${host.incarnation}`);
     this.#copy = new ShardCopy({
       self: this.#self,

@@ -23,10 +23,6 @@ export const agentMutants: Mutants = {
     'two processes with copies of one data folder are ignored',
     always(ClusterAgent, 'admits', true),
   ),
-  'too-old-node-counts': mutant(
-    'a node that lacks a feature of the previous release is ignored',
-    always(ClusterAgent, 'worksWith', true),
-  ),
   'reports-wait': mutant(
     'a voter reports an ended grant at once',
     always(ClusterAgent, 'passOnReport', undefined),

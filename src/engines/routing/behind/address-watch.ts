@@ -5,8 +5,8 @@
  *
  * The first round follows the first connection. Later ones are started by reads, so an idle cache opens no connections.
  */
-import dns from 'node:dns';
 import { isIP } from 'node:net';
+import { hostLookups } from '../../../network/index.js';
 import { Connection } from '../../connection/connection.js';
 import { connectionDefaults, isSocketPath } from '../../connection/connection-options.js';
 import { utf8Text } from '../../connection/string-decoders.js';
@@ -127,15 +127,9 @@ function idIn(info: unknown): string | undefined {
 /** A resolver may list the addresses of a name in the same order every time, so each of them is tried. */
 async function placesOf({ endpoint: _, ...server }: DriverServer): Promise<DriverServer[]> {
   const { host = connectionDefaults.host, tls } = server;
-  const addresses = isIP(host) !== 0 || isSocketPath(host) ? [] : await addressesOf(host);
+  const addresses = isIP(host) !== 0 || isSocketPath(host) ? [] : await hostLookups.lookUp(host);
   // A load balancer that takes turns sends two consecutive connections to different servers.
   if (addresses.length < 2) return [server, server];
   const named = tls ? { tls: { servername: host, ...(tls !== true && tls) } } : {};
   return addresses.slice(0, MAX_ADDRESSES).map(({ address }) => ({ ...server, ...named, host: address }));
-}
-
-function addressesOf(host: string): Promise<dns.LookupAddress[]> {
-  return new Promise((resolve, reject) => {
-    dns.lookup(host, { all: true }, (error, addresses) => (error ? reject(error) : resolve(addresses)));
-  });
 }

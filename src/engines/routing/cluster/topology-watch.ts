@@ -22,7 +22,7 @@ import { Connection } from '../../connection/connection.js';
 import { connectionDefaults } from '../../connection/connection-options.js';
 import { utf8Text } from '../../connection/string-decoders.js';
 import { addressOf, type DriverServer } from '../../drivers/driver-connection.js';
-import { ClientError, isDenied } from '../../errors/errors.js';
+import { ClientError, isWithheld } from '../../errors/errors.js';
 import type { Timer, TimeSource } from '../../time/time-source.js';
 import { parseServerInfo, type ServerKind, serverKindOf } from '../server-kind.js';
 import type { AskedNode, TopologyReader } from './cluster-kind.js';
@@ -301,7 +301,7 @@ class Seed {
     assert(connection?.server !== undefined, 'a seed is asked only while it is connected');
     const { mode } = connection.server;
     const info = await connection.call(['INFO', 'server'], TOPOLOGY_CALL).catch((error) => {
-      if (!isDenied(error)) throw error;
+      if (!isWithheld(error)) throw error;
       return '';
     });
     return serverKindOf(parseServerInfo(info, mode));

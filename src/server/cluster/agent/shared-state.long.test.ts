@@ -1,13 +1,7 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { test } from 'vitest';
-import {
-  newSharedMemory,
-  Received,
-  type SharedLease,
-  SharedState,
-  type SharedWords,
-} from './shared-state.js';
+import { newSharedMemory, type SharedLease, SharedState, type SharedWords } from './shared-state.js';
 
 /** The nth lease: each field identifies it. */
 function nth(n: number): SharedLease {
@@ -102,17 +96,5 @@ test('both threads share: the lease, clock jumps, heartbeats, received bytes', (
   main.jumps = 2 ** 31 - 1;
   main.heartbeat();
   main.heartbeat();
-  main.addReceived(Received.REPLICATION_BY_MAIN, 7);
-  worker.addReceived(Received.REPLICATION_BY_WORKER, 2 ** 32 - 8);
-  main.addReceived(Received.PUBLICATIONS_BY_MAIN, 9);
-  worker.addReceived(Received.PUBLICATIONS_BY_WORKER, 10);
   assert.deepEqual([worker.jumps, worker.heartbeats], [2 ** 31 - 1, 2]);
-  assert.deepEqual(
-    Object.values(Received).map((counter) => worker.received(counter)),
-    [7, -8, 9, 10],
-  );
-  assert.deepEqual(
-    Object.values(Received).map((counter) => main.received(counter)),
-    [7, -8, 9, 10],
-  );
 });

@@ -4,7 +4,6 @@
  *   worker writes   the write lease: number | slot 0: shard, epoch, deadline, jumps known | slot 1: the same
  *                   its ticks
  *   main writes     clock jumps, heartbeats, events
- *   both write      bytes received, of replication and of publications
  *
  * The lowest bit of the number selects the current slot. The worker fills the other slot, and then increments the
  * number. A reader retries if the number has changed while it was reading, so it never mixes two leases.
@@ -28,17 +27,7 @@ const SLOTS = 1;
 const SLOT_WORDS = 6;
 const JUMPS = SLOTS + 2 * SLOT_WORDS;
 const HEARTBEATS = JUMPS + 1;
-
-/** Counters of received bytes. Each is written by the receiving thread only, and may wrap around. */
-export const Received = {
-  REPLICATION_BY_MAIN: HEARTBEATS + 1,
-  REPLICATION_BY_WORKER: HEARTBEATS + 2,
-  PUBLICATIONS_BY_MAIN: HEARTBEATS + 3,
-  PUBLICATIONS_BY_WORKER: HEARTBEATS + 4,
-} as const;
-export type Received = (typeof Received)[keyof typeof Received];
-
-const EVENTS = HEARTBEATS + 5;
+const EVENTS = HEARTBEATS + 1;
 const WORKER_TICKS = EVENTS + 1;
 const WORDS = WORKER_TICKS + 1;
 
@@ -150,14 +139,6 @@ export class SharedState {
   /** Called by the worker only. */
   countWorkerTick(): void {
     this.#words.store(WORKER_TICKS, (this.workerTicks + 1) | 0);
-  }
-
-  received(counter: Received): number {
-    return this.#words.load(counter);
-  }
-
-  addReceived(counter: Received, bytes: number): void {
-    this.#words.store(counter, (this.received(counter) + bytes) | 0);
   }
 
   #storeDouble(word: number, value: number): void {

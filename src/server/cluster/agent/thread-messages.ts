@@ -2,24 +2,16 @@
  * The messages between the main thread and the agent's worker. For the memory that they share, see shared-state.ts.
  *
  *   MAIN                                  WORKER
- *     begin, recover, propose, release, status ──>
+ *     begin, recover, propose, release, lookUp, status ──>
  *     <───────────────────────── answer        to each question, by number
- *     replication, publications ────────>      bytes are transferred, not copied
  *     security ─────────────────────────>      new secrets or TLS settings for the bus
- *     <─────── sharedReplication ───────>      bytes are in shared-messages.ts
  *     <──────────── started, or refused        once
- *     <─ topology, deadNodes, replication, replicationProgress, publications, publicationsDropped, log
+ *     <────── topology, deadNodes, silent, log
  *     close ────────────────────────────>      the worker closes everything, answers and exits
  */
+import type { LookupAddress } from 'node:dns';
 import type { Claim, Outcome, RegisterRole } from '../../../cluster/index.js';
-import type {
-  NodeId,
-  NodeLife,
-  Refusal,
-  Topology,
-  TopologyChange,
-  TopologyNode,
-} from '../../../topology/index.js';
+import type { NodeId, Refusal, Topology, TopologyChange, TopologyNode } from '../../../topology/index.js';
 import type { BusStatus } from '../../bus/bus.js';
 import type { BusSettings } from '../../bus/bus-security.js';
 import type { PreparedExitNotice } from '../send-exit-notice.js';
@@ -45,9 +37,6 @@ export interface AgentHostOptions {
 export interface WorkerData {
   readonly options: AgentHostOptions;
   readonly memory: SharedArrayBuffer;
-  /** The memory of the `SharedMessages` for other nodes, and of those from other nodes. */
-  readonly outgoingMemory: SharedArrayBuffer;
-  readonly incomingMemory: SharedArrayBuffer;
 }
 
 /** What the agent reports to CLUSTER STATUS, and thereby to `nuthatch cluster status` and `doctor`. */
@@ -84,6 +73,8 @@ export interface Questions {
   readonly recover: { readonly asked: readonly NodeId[]; readonly answer: Refusal | undefined };
   readonly propose: { readonly asked: readonly TopologyChange[]; readonly answer: Outcome };
   readonly release: { readonly asked: undefined; readonly answer: undefined };
+  /** The answer is empty if the lookup has failed. */
+  readonly lookUp: { readonly asked: string; readonly answer: LookupAddress[] };
   readonly status: { readonly asked: undefined; readonly answer: AgentStatus };
   readonly close: { readonly asked: CloseOptions; readonly answer: undefined };
 }
@@ -98,12 +89,7 @@ export type Question = {
   };
 }[QuestionKind];
 
-export type ToWorker =
-  | Question
-  | { readonly kind: 'security'; readonly settings: BusSettings }
-  | { readonly kind: 'replication'; readonly to: NodeId; readonly bytes: Uint8Array }
-  | { readonly kind: 'sharedReplication'; readonly to: NodeId; readonly at: number; readonly length: number }
-  | { readonly kind: 'publications'; readonly to: readonly NodeId[]; readonly bytes: Uint8Array };
+export type ToWorker = Question | { readonly kind: 'security'; readonly settings: BusSettings };
 
 export type FromWorker =
   | { readonly kind: 'started'; readonly self: TopologyNode }
@@ -115,18 +101,7 @@ export type FromWorker =
       readonly exitNotice: PreparedExitNotice | undefined;
     }
   | { readonly kind: 'deadNodes'; readonly failed: readonly NodeId[]; readonly left: readonly NodeId[] }
-  | { readonly kind: 'replication'; readonly from: NodeLife; readonly bytes: Uint8Array }
-  | {
-      readonly kind: 'sharedReplication';
-      readonly from: NodeLife;
-      readonly at: number;
-      readonly length: number;
-    }
-  /** More of a large replication message has arrived. */
-  | { readonly kind: 'replicationProgress'; readonly from: NodeLife }
-  | { readonly kind: 'publications'; readonly from: NodeId; readonly bytes: Uint8Array }
-  /** A publication counts once for every node that has missed it. */
-  | { readonly kind: 'publicationsDropped'; readonly count: number }
+  | { readonly kind: 'silent'; readonly node: NodeId }
   | { readonly kind: 'log'; readonly level: 'debug' | 'info' | 'warn' | 'error'; readonly message: string };
 
 export type MessageHandlers<T extends { readonly kind: string }> = {

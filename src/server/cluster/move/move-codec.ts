@@ -10,7 +10,7 @@
 import { Block } from '../../../base/index.js';
 import { ABORTED, type MoveMessage } from '../../../cluster/index.js';
 import type { SlotSpan } from '../../../topology/index.js';
-import type { Room } from '../../bus/message-frames.js';
+import type { Room } from '../../bus/message-buffers.js';
 import { type EffectGroup, releaseGroup } from '../replication/effects.js';
 import { HEAD_BYTES, NUMBER_BYTES, Reader, WORD_BYTES, Writer } from '../replication/message-fields.js';
 

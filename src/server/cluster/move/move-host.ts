@@ -16,6 +16,7 @@ import {
 } from '../../../cluster/index.js';
 import type { NodeLife, Topology } from '../../../topology/index.js';
 import type { AgentClient } from '../agent/main/agent-client.js';
+import type { DataStreams } from '../data-streams.js';
 import type { ApplierNode } from '../replication/effect-applier.js';
 import { type EffectGroup, groupBytes } from '../replication/effects.js';
 import type { ShardStore } from '../replication/shard-store.js';
@@ -41,10 +42,8 @@ export interface MoveHostNode extends ApplierNode {
 
 /** What a move needs of the ShardHost. */
 export interface MovingMember {
-  readonly agent: Pick<
-    AgentClient,
-    'self' | 'log' | 'lease' | 'release' | 'propose' | 'sendReplication' | 'roomForReplication'
-  >;
+  readonly agent: Pick<AgentClient, 'self' | 'log' | 'lease' | 'release' | 'propose'>;
+  readonly streams: Pick<DataStreams, 'room' | 'sendReplication'>;
   readonly copy: ShardCopy<EffectGroup>;
   readonly hasHeldReplies: boolean;
   /** Returns whether this node holds the write lease, and is not handing its shard over. */
@@ -65,7 +64,7 @@ export class MoveHost {
   #isStopped = false;
 
   constructor(node: MoveHostNode, member: MovingMember, shardStore: ShardStore) {
-    const { agent, copy } = member;
+    const { agent, streams, copy } = member;
     this.#node = node;
     this.#member = member;
     this.#shardStore = shardStore;
@@ -79,11 +78,7 @@ export class MoveHost {
     });
     shardStore.onFlushed = () => this.mover.flushed();
     this.#outbox = {
-      send: (to, message) =>
-        agent.sendReplication(
-          to,
-          encodeMove(message, (bytes) => agent.roomForReplication(bytes)),
-        ),
+      send: (to, message) => streams.sendReplication(to, encodeMove(message, streams.room)),
       persist() {},
       sendAfterPersist() {},
       note: (text) => agent.log.info(text),

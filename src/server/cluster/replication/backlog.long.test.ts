@@ -5,7 +5,7 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { test } from 'vitest';
 import { Backlog } from '../../../cluster/index.js';
-import { type EffectGroup, EffectWriter, groupMemory, UNCOUNTED_BYTES } from './effects.js';
+import { BLOCK_BYTES, type EffectGroup, EffectWriter, groupMemory, UNCOUNTED_BYTES } from './effects.js';
 import { encodeReplication, ReplicationDecoder } from './replication-codec.js';
 import { batchOf, nodeOf, put } from './stores.testkit.js';
 
@@ -117,7 +117,7 @@ test('a large group that a replica receives takes a pooled block only if it near
   for (const length of [33_000, 63_000]) writer.entry(store, put(store, 'k', 'v'.repeat(length)));
   writer.close();
   assert.deepEqual(
-    received.map(({ pooled }) => pooled !== undefined),
+    received.map(({ block }) => block.bytes.length === BLOCK_BYTES),
     [false, true],
   );
 });

@@ -2,9 +2,9 @@
  * Writes and reads the fields of the messages on replication streams. Each message starts with a byte for the format and
  * a byte for its kind. Words have 4 bytes and numbers have 8 (float64), both little endian.
  */
-import { Block } from '../../../base/index.js';
+import { Block, copyBytes } from '../../../base/index.js';
 import { BusError } from '../../bus/bus-error.js';
-import type { Room } from '../../bus/message-frames.js';
+import type { Room } from '../../bus/message-buffers.js';
 import { type EffectGroup, EffectReader } from './effects.js';
 
 const FORMAT = 1;
@@ -19,8 +19,8 @@ export class Writer {
   #at = 0;
 
   constructor(kind: number, length: number, room: Room | undefined) {
-    // Not from the pool, since it is transferred. Every byte is overwritten.
-    this.bytes = room?.(length) ?? new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);
+    // Every byte is overwritten.
+    this.bytes = room?.(length) ?? Buffer.allocUnsafe(length);
     this.#block = new Block(this.bytes);
     this.byte(FORMAT);
     this.byte(kind);
@@ -44,9 +44,7 @@ export class Writer {
 
   group({ block, at, length }: EffectGroup): void {
     this.word(length);
-    const { buffer, byteOffset } = this.bytes;
-    // `set` would copy to shared memory byte by byte.
-    Buffer.from(buffer, byteOffset + this.#at, length).fill(block.bytes.subarray(at, at + length));
+    copyBytes(this.#block, this.#at, block, at, length);
     this.#at += length;
   }
 }

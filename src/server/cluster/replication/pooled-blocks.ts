@@ -14,6 +14,10 @@ export const KEPT_BLOCKS = 4;
  * reused too, unless the garbage collector has taken them. This many are enough for the largest batch.
  */
 const WEAK_BLOCKS = 16;
+/** A batch has up to this many effects that are too large to share a block. */
+const WEAK_OWN_BLOCKS = 64;
+const SIZES_PER_DOUBLING = 16;
+const LARGEST_REUSED_BYTES = 2 * 1024 * 1024;
 
 export class EffectBlockPool {
   readonly blockBytes: number;
@@ -34,6 +38,32 @@ export class EffectBlockPool {
     const taken = free ?? new PooledBlock(Block.ofLength(this.blockBytes), this.#onFree);
     taken.retain();
     return taken;
+  }
+}
+
+/** Reuses the memory of groups that have a block of their own, unless the garbage collector has taken it. */
+export class OwnBlocks {
+  /** By their size, which is one of SIZES_PER_DOUBLING between two powers of two. */
+  readonly #free = new Map<number, WeakRef<ArrayBufferLike>[]>();
+  readonly #onFree = ({ block }: PooledBlock): void => {
+    const { buffer } = block.bytes;
+    const free = this.#free.get(buffer.byteLength);
+    if (free !== undefined && free.length < WEAK_OWN_BLOCKS) free.push(new WeakRef(buffer));
+  };
+
+  /** Returns a block of exactly this length. Its content is undefined. */
+  take(bytes: number): Block {
+    if (bytes > LARGEST_REUSED_BYTES) return Block.ofLength(bytes);
+    const step = 2 ** (31 - Math.clz32(bytes)) / SIZES_PER_DOUBLING;
+    const size = Math.ceil(bytes / step) * step;
+    const free = this.#free.get(size) ?? [];
+    this.#free.set(size, free);
+    return new Block(new Uint8Array(free.pop()?.deref() ?? new ArrayBuffer(size), 0, bytes));
+  }
+
+  /** Returns the count of references to a block that has one group. */
+  counted(block: Block): PooledBlock {
+    return new PooledBlock(block, this.#onFree);
   }
 }
 

@@ -1,5 +1,5 @@
 /**
- * Replication messages as bytes. Each is written to memory that can be handed to another thread.
+ * Replication messages as bytes.
  *
  *   byte 1   format, byte 2 kind; then, little endian, words of 4 bytes and numbers of 8 (float64)
  *   attach   shard, epoch, replicaMs, flag held, [epoch, offset of what is held]
@@ -12,7 +12,7 @@
  */
 import { Block } from '../../../base/index.js';
 import type { History, ReplicationMessage } from '../../../cluster/index.js';
-import type { Room } from '../../bus/message-frames.js';
+import type { Room } from '../../bus/message-buffers.js';
 import { type EffectGroup, EffectWriter, releaseGroup } from './effects.js';
 import { garbage, HEAD_BYTES, NUMBER_BYTES, Reader, WORD_BYTES, Writer } from './message-fields.js';
 

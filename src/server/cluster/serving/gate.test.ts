@@ -146,6 +146,22 @@ describe('which commands are served', () => {
     });
   });
 
+  test('on a connection of the library, only large writes wait while the backlog is full', async () => {
+    await withMember({}, async (node) => {
+      const client = await node.connect();
+      await resp3(client);
+      await client.exchange('LEASE.ACKS PUSH', OK);
+      node.member.isFull = true;
+      await client.exchange('SET bar 1', OK);
+      await client.exchange('GET bar', '$1\r\n1\r\n');
+      client.send('SET', 'bar', 'x'.repeat(2 ** 20));
+      await eventually(() => node.inside.pauses.waitingCount === 1, 'the large write waits');
+      node.member.isFull = false;
+      node.member.listener.hasRoom();
+      await client.expect(OK);
+    });
+  });
+
   test('on shutdown, clients that wait for the topology get an error', async () => {
     await withMember({ topology: undefined, role: 'none' }, async (node) => {
       node.inside.gate?.expectChange(200);

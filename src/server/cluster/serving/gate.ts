@@ -50,6 +50,12 @@ const NEW_PRIMARY_MS = 300;
 /** How often to check whether waiting clients can continue. */
 const RETRY_MS = 5;
 
+/**
+ * Smaller writes on a shared connection are not delayed for a replica, because the reads of other callers would wait behind them.
+ * Their callers wait for the acknowledgement instead.
+ */
+const LARGE_WRITE_BYTES = 1024 * 1024;
+
 const NO_SLOT = -1;
 const CROSS_SLOT = -2;
 
@@ -162,7 +168,7 @@ export class Gate implements MemberListener {
    */
   shouldWait(session: Session, error: ClusterError): boolean {
     // The replicas answer, but are slow. They will soon have caught up or have left the in-sync set.
-    if (error === clusterErrors.silentReplicas && this.member.isFull) return true;
+    if (error === clusterErrors.silentReplicas && this.member.isFull && !isShared(session)) return true;
     if (this.#moveGuard.delays(error, this.subscribers.has(session))) return true;
     if (this.#node.clock.monotonicMs() >= this.#changeExpectedUntilMs) return false;
     if (error.isTemporary !== true || this.subscribers.has(session)) return false;
@@ -271,7 +277,10 @@ export class Gate implements MemberListener {
 
   /** Whether this write waits until replicas have caught up. */
   mustWaitForReplicas(session: Session, command: CommandTraits, request: Request): boolean {
-    return this.member.isFull && writes(session, command, request);
+    if (!this.member.isFull || !writes(session, command, request)) return false;
+    const last = request.count - 1;
+    const bytes = request.starts[last] + request.lengths[last] - request.starts[0];
+    return !isShared(session) || bytes >= LARGE_WRITE_BYTES;
   }
 
   #transactionError(session: Session): ClusterError | undefined {
@@ -451,4 +460,9 @@ export class Gate implements MemberListener {
     const { view } = this;
     return view?.routeOf(keySlot(channel, 0, channel.bytes.length)).listed.node === view?.self.node;
   }
+}
+
+/** A client asks for pushed acknowledgements because many callers share its connection, as those of the library do. */
+function isShared({ pushedAcks }: Session): boolean {
+  return pushedAcks !== undefined;
 }

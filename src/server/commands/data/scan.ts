@@ -3,7 +3,7 @@
  * limited, so that one client cannot block the others. KEYS is limited only in a cluster: see time-limit.ts.
  */
 import { type CommandName, type GlobPattern, MAX_TEXT_BYTES, type Request } from '../../../resp/index.js';
-import type { Ref } from '../../../store/index.js';
+import { MOST_LOADED, type Ref } from '../../../store/index.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { TimeLimit } from '../../dispatch/time-limit.js';
 import { integerArgument, patternArgument } from '../arguments.js';
@@ -31,11 +31,14 @@ export const scanHandlers = {
     if (options === undefined) return;
     const { out, node } = session;
     const keys = new KeyList(session, new TimeLimit(session, MAX_PAGE_MS), options.pattern, options.type);
+    const goesOn = (): boolean => keys.looked < options.count && !keys.mustStop;
     let next = cursor;
-    let buckets = options.count * BUCKETS_PER_KEY;
+    let left = options.count * BUCKETS_PER_KEY;
     do {
-      next = node.store.scan(session.db, next, keys.visit);
-    } while (next !== 0 && --buckets > 0 && keys.looked < options.count && !keys.mustStop);
+      const buckets = Math.min(left, MOST_LOADED, options.count);
+      next = node.store.scanMany(session.db, next, buckets, keys.visit, goesOn);
+      left -= buckets;
+    } while (next !== 0 && left > 0 && goesOn());
     if (!keys.isAdmitted()) return;
     out.array(2);
     out.bulkText(String(next));
@@ -47,9 +50,10 @@ export const scanHandlers = {
     if (pattern === undefined) return;
     const limit = new TimeLimit(session);
     const keys = new KeyList(session, limit, pattern, undefined);
+    const goesOn = (): boolean => !keys.mustStop;
     let cursor = 0;
-    do cursor = session.node.store.scan(session.db, cursor, keys.visit);
-    while (cursor !== 0 && !keys.mustStop);
+    do cursor = session.node.store.scanMany(session.db, cursor, MOST_LOADED, keys.visit, goesOn);
+    while (cursor !== 0 && goesOn());
     if (!keys.isAdmitted()) return;
     if (cursor === 0) keys.reply();
     else session.out.error(limit.error('KEYS', 'Use SCAN instead.'));
@@ -86,8 +90,9 @@ class KeyList {
     this.#isLate = this.#limit.isReachedAfter(length);
     if (this.#type !== undefined && typeName(this.#session, ref) !== this.#type) return;
     if (this.#pattern !== undefined) {
-      store.copyKey(ref, scratch, 0);
-      if (!this.#pattern.matches(scratch, 0, length)) return;
+      const key = store.keySpan(ref);
+      if (key === undefined) store.copyKey(ref, scratch, 0);
+      if (!this.#pattern.matches(key?.block ?? scratch, key?.at ?? 0, length)) return;
     }
     if (!isListed(this.#session, ref)) return;
     this.#found.push(ref);
@@ -148,6 +153,8 @@ export function scanOptions(
 
 /** As strtoul does, since some clients begin with "" or "+0". Only the lowest `bits` are used. */
 export function cursorArgument(request: Request, i: number, bits = 32): number | undefined {
+  const plain = request.integer(i);
+  if (plain !== undefined && plain >= 0) return plain % 2 ** bits;
   if (request.lengths[i] > MAX_TEXT_BYTES) return undefined;
   const match = /^([+-]?)(\d*)$/.exec(request.text(i));
   if (!match || (match[1] !== '' && match[2] === '')) return undefined;

@@ -13,7 +13,7 @@ import { WorkMeter } from '../../work-meter.js';
 export const transactionHandlers = {
   multi(session) {
     if (session.transaction !== undefined) return session.out.error('ERR MULTI calls can not be nested');
-    session.transaction = new Transaction();
+    session.transaction = Transaction.begin();
     session.modes |= Mode.TRANSACTION;
     session.out.ok();
   },
@@ -42,6 +42,7 @@ export const transactionHandlers = {
       else executeAll(session, transaction);
     });
     session.mayExceedMemory = false;
+    transaction.finish();
   },
 
   watch(session, request) {

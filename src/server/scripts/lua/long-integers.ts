@@ -5,6 +5,7 @@
  */
 import { type State, Type } from './lua-api.js';
 import type { LuaVm } from './lua-vm.js';
+import { parsePlainNumber } from './plain-numbers.js';
 
 const INT32_MAX = 2 ** 31 - 1;
 const INT64_MIN = -(2n ** 63n);
@@ -28,6 +29,11 @@ export function widenIntegers(vm: LuaVm): void {
   };
   vm.replaceFunction('tonumber', (state, original) => {
     const base = api.lua_gettop(state) < 2 ? 10 : api.luaL_optinteger(state, 2, 10);
+    const plain = base === 10 ? parsePlainNumber(vm, state, 1) : undefined;
+    if (plain !== undefined) {
+      api.lua_pushnumber(state, plain);
+      return 1;
+    }
     const results = original(state);
     if (base !== 10 && api.lua_type(state, -1) === Type.NUMBER)
       api.lua_pushnumber(state, parseUnsigned(vm.text(state, 1), base));

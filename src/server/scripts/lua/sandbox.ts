@@ -15,6 +15,7 @@ import { encodeJson } from './cjson-encode.js';
 import { widenIntegers } from './long-integers.js';
 import { GLOBALS, type LuaFunction, type State, Type } from './lua-api.js';
 import type { LuaVm } from './lua-vm.js';
+import { shortenToString } from './plain-numbers.js';
 import { pushStruct } from './struct.js';
 
 /** These would reach files, change the environment of other scripts, or run a finalizer during another script. */
@@ -66,6 +67,7 @@ export class Sandbox {
     this.#guardTables();
     this.#guardInterpreter();
     widenIntegers(vm);
+    shortenToString(vm);
     vm.pushText(main, PRELUDE);
     this.compile(main, '=prelude');
     api.lua_pushnumber(main, randomInt(2 ** 31));

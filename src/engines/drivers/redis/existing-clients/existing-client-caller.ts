@@ -28,7 +28,7 @@ const MAX_IDLE_SERVERS = 1_000;
 const REDIRECTION = /^(MOVED|ASK) /;
 /** These patterns classify the libraries' error messages, since their errors have no common codes. */
 const NOT_SENT = /isn't (writeable|ready)|client is (closed|offline)/;
-const TOO_MANY = /queue is full|maximum inflight/i;
+const TOO_MANY = /queue is full|inflight request/i;
 const TIMED_OUT = /timed out/i;
 
 export class ClientCaller implements CommandSender {

@@ -30,7 +30,9 @@ export interface GlideClient {
 
 interface GlideState {
   readonly isClosed?: boolean;
+  /** GLIDE has the limit here up to 2.5, and in `config` from 2.6 on. */
   readonly inflightRequestsLimit?: number;
+  readonly config?: { readonly inflightRequestsLimit?: number };
   /** Only cluster clients have this method. */
   readonly invokeScriptWithRoute?: unknown;
 }
@@ -68,9 +70,10 @@ export class GlideAdapter implements ClientAdapter {
 
   constructor(client: GlideClient) {
     this.#client = client;
-    const { invokeScriptWithRoute, inflightRequestsLimit = INFLIGHT_REQUESTS } = client as GlideState;
+    const { invokeScriptWithRoute, inflightRequestsLimit, config } = client as GlideState;
+    const limit = inflightRequestsLimit ?? config?.inflightRequestsLimit ?? INFLIGHT_REQUESTS;
     this.isCluster = invokeScriptWithRoute !== undefined;
-    this.maxInFlight = Math.max(1, Math.floor(inflightRequestsLimit / 2));
+    this.maxInFlight = Math.max(1, Math.floor(limit / 2));
   }
 
   get isReady(): boolean {

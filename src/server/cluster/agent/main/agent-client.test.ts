@@ -26,14 +26,7 @@ function mayWrite({ self, topology, lease }: AgentClient): boolean {
   return shard !== undefined && lease.mayWrite(shard.id, shard.epoch);
 }
 
-/** A message with a number and this total length. */
-function numbered(number: number, bytes: number): Uint8Array {
-  const message = new Uint8Array(Buffer.alloc(bytes, number & 255).buffer.slice(0, bytes));
-  new DataView(message.buffer).setUint32(0, number);
-  return message;
-}
-
-test('three worker threads create a cluster, hold leases and replicate in both directions in order, also after one has died', async (t) => {
+test('three worker threads create a cluster and hold leases, also after one has died', async (t) => {
   const a = await started(t, hostOptions(t));
   const seeds = [addressOf(a.self)];
   const [b, c] = [
@@ -50,71 +43,6 @@ test('three worker threads create a cluster, hold leases and replicate in both d
   assert.match((await a.begin(first))?.refused ?? '', /belongs to the cluster/);
   await eventually(() => all.some(mayWrite));
   const [primary, replica] = mayWrite(a) ? [a, b] : [b, a];
-
-  const heard: { readonly from: string; readonly number: number; readonly bytes: number }[] = [];
-  const buffers = new Set<ArrayBufferLike>();
-  for (const one of [a, b]) {
-    one.onReplication = ({ node, incarnation }, message) => {
-      const number = new DataView(message.buffer).getUint32(0);
-      assert.ok(Buffer.alloc(message.length - 4, number).equals(message.subarray(4)));
-      buffers.add(message.buffer);
-      heard.push({ from: `${node}/${incarnation}`, number, bytes: message.length });
-      if (one === replica) one.sendReplication(primary.self.node, numbered(number, 100));
-    };
-  }
-  // The largest of these does not fit into the shared memory.
-  const sizes = [4, 60, 64 * 1024, 64 * 1024 + 1, 5, 6 * 1024 * 1024 + 17, 1000];
-  // The first one opens the stream. Messages may be lost until it is open.
-  await eventually(() => {
-    if (heard.length === 0) primary.sendReplication(replica.self.node, numbered(0, 10));
-    return heard.length > 1;
-  });
-  await eventually(() => heard.filter(({ number }) => number === 0).length % 2 === 0);
-  heard.length = 0;
-  sizes.forEach((bytes, i) => {
-    primary.sendReplication(replica.self.node, numbered(i + 1, bytes));
-  });
-  await eventually(() => heard.filter(({ number }) => number > 0).length === 2 * sizes.length);
-  const life = ({ self }: AgentClient): string => `${self.node}/${self.incarnation}`;
-  const of = (sender: AgentClient) => heard.filter(({ from, number }) => from === life(sender) && number > 0);
-  assert.deepEqual(
-    of(primary).map(({ number, bytes }) => [number, bytes]),
-    sizes.map((bytes, i) => [i + 1, bytes]),
-  );
-  assert.deepEqual(
-    of(replica).map(({ number }) => number),
-    sizes.map((_, i) => i + 1),
-  );
-
-  // The shared memory is used again when its messages are sent: together these are much larger than it.
-  for (let number = 1; number <= 20; number++) {
-    heard.length = 0;
-    const message = numbered(number, 500_000);
-    const room = primary.roomForReplication(message.length) ?? assert.fail(`no room for message ${number}`);
-    room.set(message);
-    primary.sendReplication(replica.self.node, room);
-    await eventually(() => of(replica).length > 0);
-    assert.deepEqual(of(primary), [{ from: life(primary), number, bytes: message.length }]);
-  }
-  assert.equal(buffers.size, 3, 'each node reuses one buffer, except for the largest message');
-
-  // Unfinished publications do not delay replication.
-  let isHeld = true;
-  let arrived = 0;
-  replica.onPublications = () => {
-    arrived++;
-    return () => !isHeld;
-  };
-  await eventually(() => {
-    primary.sendPublications([replica.self.node], numbered(1, 100));
-    return arrived > 0;
-  });
-  heard.length = 0;
-  await eventually(() => {
-    primary.sendReplication(replica.self.node, numbered(9, 10));
-    return of(primary).length > 0;
-  });
-  isHeld = false;
 
   const { version } = primary.topology ?? assert.fail('the node has a topology');
   await primary.kill();

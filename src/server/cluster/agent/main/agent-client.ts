@@ -2,33 +2,19 @@
  * The main thread's handle on the agent. The agent runs the bus, membership, consensus and the write lease in a worker
  * thread, so that they continue while the main thread is busy. The files in the parent directory define everything that
  * the two threads exchange.
- *
- * Replication messages may be lost, but those of one incarnation of a sender are never changed or reordered.
  */
+import type { LookupAddress } from 'node:dns';
 import { Worker } from 'node:worker_threads';
 import { assert } from '../../../../base/index.js';
 import type { Outcome } from '../../../../cluster/index.js';
-import type {
-  NodeId,
-  NodeLife,
-  Refusal,
-  Topology,
-  TopologyChange,
-  TopologyNode,
-} from '../../../../topology/index.js';
+import type { NodeId, Refusal, Topology, TopologyChange, TopologyNode } from '../../../../topology/index.js';
 import type { BusSettings } from '../../../bus/bus-security.js';
-import { freeBuffers } from '../../../bus/free-buffers.js';
-import { PUBLICATIONS, REPLICATION } from '../../../bus/stream-kinds.js';
 import type { Log } from '../../../config/options.js';
-import type { Delivery } from '../../../pubsub/publications.js';
-import { TimeSlicedQueue, TURN_MS } from '../../../time-sliced-queue.js';
 import { addressedLog } from '../../addressed-log.js';
 import { hostClocks } from '../../host-clocks.js';
 import { JoinError } from '../../join-error.js';
 import type { PreparedExitNotice } from '../../send-exit-notice.js';
-import { SendWindow } from '../send-window.js';
-import { ownBuffer, SharedMessages } from '../shared-messages.js';
-import { newSharedMemory, Received, SharedState } from '../shared-state.js';
+import { newSharedMemory, SharedState } from '../shared-state.js';
 import type {
   AgentHostOptions,
   AgentStatus,
@@ -45,9 +31,6 @@ import { WORKER_HUNG_MS, WorkerWatch } from './worker-watch.js';
 
 /** A worker that has not exited after this time is terminated, because its disk may hang. */
 const CLOSE_MS = 10_000;
-
-type ReplicationSent = Extract<FromWorker, { kind: 'replication' }>;
-type PublicationsSent = Extract<FromWorker, { kind: 'publications' }> & { deliver: Delivery | undefined };
 
 interface Waiting {
   readonly resolve: (answer: never) => void;
@@ -70,17 +53,8 @@ export class AgentClient {
   onExitNotice?: () => void;
   /** Called when the set of dead nodes changes. */
   onDeadNodes: (nodes: ReadonlySet<NodeId>) => void = () => {};
-  /** Called with each complete message of another node. Its bytes are valid only during the call. */
-  onReplication: (from: NodeLife, message: Uint8Array) => void = () => {};
-  /** Called repeatedly while a large replication message arrives. */
-  onReplicationProgress: (from: NodeLife) => void = () => {};
-  /**
-   * Called with a batch of publications. Each call of the returned function delivers a part of the batch, and returns
-   * true once all of it has been delivered.
-   */
-  onPublications: (from: NodeId, batch: Uint8Array) => Delivery = () => () => true;
-  /** Called with the number of newly dropped publications. Each counts once for every node that has missed it. */
-  onPublicationsDropped: (count: number) => void = () => {};
+  /** Called when a bus connection with this node has fallen silent. */
+  onSilent: (node: NodeId) => void = () => {};
   /**
    * Called if the worker has died or hangs. The node can no longer get a write lease, and must stop with this error.
    */
@@ -90,12 +64,6 @@ export class AgentClient {
   readonly #worker: Worker;
   readonly #shared: SharedState;
   readonly #watch: WorkerWatch;
-  readonly #outgoing: SharedMessages;
-  readonly #incoming: SharedMessages;
-  /** Holds a copy of the message that is being delivered. Only the part that messages have reached takes memory. */
-  readonly #delivered: Buffer;
-  readonly #replicationWindow: SendWindow;
-  readonly #publicationWindow: SendWindow;
   /** A log that replaces the ids of nodes with their addresses. */
   readonly log: Log;
   readonly #started: Promise<void>;
@@ -104,13 +72,6 @@ export class AgentClient {
   #onRefused: (error: Error) => void = () => {};
   #self: TopologyNode | undefined;
   readonly #questions = new Map<number, Waiting>();
-  /** Replication and publications have separate queues, so that neither delays the other. */
-  readonly #replication = new TimeSlicedQueue<ReplicationSent>(TURN_MS, (message) =>
-    this.#deliverReplication(message),
-  );
-  readonly #publications = new TimeSlicedQueue<PublicationsSent>(TURN_MS, (message) =>
-    this.#deliverPublications(message),
-  );
   readonly #handlers: MessageHandlers<FromWorker> = {
     started: ({ self }) => {
       this.#self = self;
@@ -128,12 +89,7 @@ export class AgentClient {
       this.deadNodes = new Set([...failed, ...left]);
       this.onDeadNodes(this.deadNodes);
     },
-    replication: (message) => this.#replication.push(message),
-    sharedReplication: ({ from, at, length }) =>
-      this.#replication.push({ kind: 'replication', from, bytes: this.#incoming.at(at, length) }),
-    replicationProgress: ({ from }) => this.onReplicationProgress(from),
-    publications: (message) => this.#publications.push({ ...message, deliver: undefined }),
-    publicationsDropped: ({ count }) => this.onPublicationsDropped(count),
+    silent: ({ node }) => this.onSilent(node),
     answer: ({ number, answer }) => {
       this.#questions.get(number)?.resolve(answer as never);
       this.#questions.delete(number);
@@ -150,40 +106,21 @@ export class AgentClient {
     const shared = new SharedState(memory);
     // The reader must take its first reading of the clocks before the worker exists.
     const lease = new LeaseReader(shared, hostClocks);
-    const [outgoing, incoming] = [new SharedMessages(), new SharedMessages()];
-    const workerData: WorkerData = {
-      options,
-      memory,
-      outgoingMemory: outgoing.memory,
-      incomingMemory: incoming.memory,
-    };
+    const workerData: WorkerData = { options, memory };
     // The options of the host program, such as --import, must not apply to the worker.
     const worker = new Worker(new URL('../../../../commonjs/worker.js', import.meta.url), {
       workerData,
       execArgv: [],
     });
-    const client = new AgentClient(worker, shared, outgoing, incoming, lease, log);
+    const client = new AgentClient(worker, shared, lease, log);
     await client.#started;
     return client;
   }
 
-  private constructor(
-    worker: Worker,
-    shared: SharedState,
-    outgoing: SharedMessages,
-    incoming: SharedMessages,
-    lease: LeaseReader,
-    log: Log,
-  ) {
+  private constructor(worker: Worker, shared: SharedState, lease: LeaseReader, log: Log) {
     this.#worker = worker;
     this.#shared = shared;
     this.#watch = new WorkerWatch(shared);
-    this.#outgoing = outgoing;
-    this.#incoming = incoming;
-    this.#delivered = Buffer.allocUnsafeSlow(incoming.memory.byteLength);
-    const { REPLICATION_BY_WORKER, PUBLICATIONS_BY_WORKER } = Received;
-    this.#replicationWindow = new SendWindow(REPLICATION.windowBytes, shared, REPLICATION_BY_WORKER);
-    this.#publicationWindow = new SendWindow(PUBLICATIONS.windowBytes, shared, PUBLICATIONS_BY_WORKER);
     this.lease = lease;
     this.log = addressedLog(log, () => this.topology);
     this.#started = new Promise((resolve, reject) => {
@@ -225,29 +162,6 @@ export class AgentClient {
     this.#shared.setInEvent(isInEvent);
   }
 
-  /**
-   * Returns shared memory for the next message to `sendReplication`, or undefined if the message needs its own buffer.
-   */
-  roomForReplication(length: number): Uint8Array | undefined {
-    return this.#outgoing.take(length);
-  }
-
-  /** Passes ownership of the message to the worker. The message may be lost. */
-  sendReplication(to: NodeId, message: Uint8Array): void {
-    const { byteOffset: at, length } = message;
-    if (!this.#replicationWindow.trySend(length)) this.#outgoing.release(message);
-    else if (this.#outgoing.has(message)) this.#post({ kind: 'sharedReplication', to, at, length });
-    else this.#post({ kind: 'replication', to, bytes: message }, [ownBuffer(message)]);
-  }
-
-  /** Transfers the batch to the worker. Returns false if it was dropped because too much is already waiting there. */
-  sendPublications(to: readonly NodeId[], batch: Uint8Array): boolean {
-    const buffer = ownBuffer(batch);
-    if (!this.#publicationWindow.trySend(batch.length)) return false;
-    this.#post({ kind: 'publications', to, bytes: batch }, [buffer]);
-    return true;
-  }
-
   setSecurity(settings: BusSettings): void {
     this.#post({ kind: 'security', settings });
   }
@@ -277,6 +191,13 @@ export class AgentClient {
     this.lease.suspend();
     await this.#ask('release', undefined);
     if (!this.#isClosing) this.lease.resume();
+  }
+
+  /** Resolves with at least one address. */
+  async lookUp(host: string): Promise<LookupAddress[]> {
+    const addresses = await this.#ask('lookUp', host);
+    if (addresses.length === 0) throw new Error(`the name ${host} could not be resolved`);
+    return addresses;
   }
 
   status(): Promise<AgentStatus> {
@@ -322,8 +243,6 @@ export class AgentClient {
     if (this.#hasEnded) return;
     this.#hasEnded = true;
     this.lease.suspend();
-    this.#replication.clear();
-    this.#publications.clear();
     // Errors lose their class between threads.
     const why =
       (cause as Partial<JoinError> | undefined)?.code === JoinError.code
@@ -336,29 +255,7 @@ export class AgentClient {
     else if (cause !== undefined) this.log.error(why.message);
   }
 
-  #post(message: ToWorker, transferred: readonly ArrayBuffer[] = []): void {
-    this.#worker.postMessage(message, transferred);
-  }
-
-  #deliverReplication({ from, bytes }: ReplicationSent): boolean {
-    this.#shared.addReceived(Received.REPLICATION_BY_MAIN, bytes.byteLength);
-    if (this.#incoming.has(bytes)) {
-      // The store uses `set`, which would copy each value out of shared memory byte by byte.
-      const { buffer } = this.#delivered.fill(bytes, 0, bytes.length);
-      this.#incoming.release(bytes);
-      this.onReplication(from, new Uint8Array(buffer, 0, bytes.length));
-    } else {
-      this.onReplication(from, bytes);
-      freeBuffers([bytes]);
-    }
-    return true;
-  }
-
-  #deliverPublications(message: PublicationsSent): boolean {
-    const { from, bytes } = message;
-    message.deliver ??= this.onPublications(from, bytes);
-    const isDone = message.deliver();
-    if (isDone) this.#shared.addReceived(Received.PUBLICATIONS_BY_MAIN, bytes.byteLength);
-    return isDone;
+  #post(message: ToWorker): void {
+    this.#worker.postMessage(message);
   }
 }

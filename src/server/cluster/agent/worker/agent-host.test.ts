@@ -1,10 +1,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'vitest';
-import { Block, byteString } from '../../../../base/index.js';
-import type { NodeLife, Topology } from '../../../../topology/index.js';
-import { statusesOf } from '../../../bus/message-streams.testkit.js';
+import type { Topology } from '../../../../topology/index.js';
 import { recordingLog } from '../../../data-directory/states.testkit.js';
-import { decodePublications, PublicationBatch } from '../../../pubsub/publication-codec.js';
 import { addressOf, closeAtEnd, eventually, firstOf, hostOptions } from '../../clusters.testkit.js';
 import { hostClocks } from '../../host-clocks.js';
 import { LeaseReader } from '../main/lease-reader.js';
@@ -16,13 +13,9 @@ import { AgentHost, TICK_MS } from './agent-host.js';
 class TestHost {
   readonly host: AgentHost;
   readonly lease: LeaseReader;
-  readonly heard: string[] = [];
   readonly log = recordingLog();
   topology: Topology | undefined;
   isSilent = false;
-  /** Refuses publications. */
-  isFull = false;
-  dropped = 0;
   readonly #timer: NodeJS.Timeout;
   #isClosed = false;
 
@@ -37,20 +30,6 @@ class TestHost {
       },
       deadNodes: () => {},
       outcome: () => {},
-      replicationProgress: () => {},
-      replicationSettled() {},
-      publications: (from, batch) => {
-        for (const { block, channelAt, channelLength } of decodePublications(batch))
-          one?.heard.push(`${from}: ${byteString(block, channelAt, channelLength)}`);
-        return one?.isFull !== true;
-      },
-      publicationsDropped: (count) => {
-        if (one !== undefined) one.dropped += count;
-      },
-      replication: (from: NodeLife, message) => {
-        one?.heard.push(`${from.node}/${from.incarnation}: ${Buffer.from(message).toString()}`);
-        return true;
-      },
     });
     one = new TestHost(host, lease, shared);
     const begun = one;
@@ -170,44 +149,4 @@ test('a restarted node has a later incarnation, and is not the primary of any sh
   });
   await eventually(() => first.mayWrite || second.mayWrite);
   assert.equal(again.mayWrite, false);
-});
-
-/** A batch with one publication on this channel. */
-function batchOf(channel: string): Uint8Array {
-  const batch = new PublicationBatch();
-  const channelLength = channel.length;
-  batch.add({ block: Block.of(channel), channelAt: 0, channelLength, messageAt: 0, messageLength: 0 });
-  return batch.take();
-}
-
-test('publications arrive in order at all running nodes, and a node that knows of a lost one counts it', async (t) => {
-  const all = await cluster(t, 3, 0);
-  const [a, b, c] = all as [TestHost, TestHost, TestHost];
-  await eventually(() => all.every(({ topology }) => topology !== undefined));
-  const nodes = [b, c].map(({ host }) => host.self.node);
-  // Publications may be lost until the stream is open.
-  await eventually(() => {
-    if (b.heard.length === 0 || c.heard.length === 0) a.host.sendPublications(nodes, batchOf('first'));
-    return b.heard.length > 0 && c.heard.length > 0;
-  });
-  const channels = Array.from({ length: 50 }, (_, i) => `news ${i}`);
-  for (const channel of channels) a.host.sendPublications(nodes, batchOf(channel));
-  await eventually(() => [b, c].every(({ heard }) => heard.at(-1)?.endsWith('news 49')));
-  for (const { heard } of [b, c])
-    assert.deepEqual(
-      heard.filter((line) => !line.endsWith('first')),
-      channels.map((channel) => `${a.host.self.node}: ${channel}`),
-    );
-  assert.deepEqual(statusesOf(a.host.replication), [], 'replication uses other streams');
-
-  b.isFull = true;
-  a.host.sendPublications(nodes, batchOf('last'));
-  await eventually(() => b.dropped === 1);
-  assert.equal(c.dropped, 0);
-  a.dropped = 0;
-  await c.close();
-  await eventually(() => {
-    a.host.sendPublications([c.host.self.node], batchOf('late'));
-    return a.dropped > 0;
-  });
 });

@@ -1,52 +1,31 @@
 /**
- * Connects the parts of a node that run in the worker: the data directory, the bus, the agent and the streams. This
+ * Connects the parts of a node that run in the worker: the data directory, the bus and the agent. This
  * class starts no thread and no timer, so that tests can drive it.
  */
 import { randomInt } from 'node:crypto';
-import { Random } from '../../../../base/index.js';
-import type { NodeId, NodeLife, TopologyNode } from '../../../../topology/index.js';
-import { Bus } from '../../../bus/bus.js';
+import { addressText, Random } from '../../../../base/index.js';
+import type { TopologyNode } from '../../../../topology/index.js';
+import { Bus, type BusEvents } from '../../../bus/bus.js';
 import { BusSecurity } from '../../../bus/bus-security.js';
-import type { Room } from '../../../bus/message-frames.js';
-import { MessageStreams } from '../../../bus/message-streams.js';
-import { PUBLICATIONS, REPLICATION } from '../../../bus/stream-kinds.js';
 import type { Log } from '../../../config/options.js';
 import { DataDirectory } from '../../../data-directory/data-directory.js';
-import { publicationCount } from '../../../pubsub/publication-codec.js';
-import { PublicationFan } from '../../../pubsub/publication-fan.js';
 import { hostClocks } from '../../host-clocks.js';
 import type { SharedState } from '../shared-state.js';
 import type { AgentHostOptions, AgentStatus, CloseOptions } from '../thread-messages.js';
 import { AgentLoop, type AgentLoopEvents } from './agent-loop.js';
+import { checkVersions } from './check-versions.js';
 import { HangDetector } from './hang-detector.js';
 
 export const TICK_MS = 50;
+/** Two such ticks are just longer than the interval of the heartbeats, so that none has to wait for a third. */
+const CALM_TICK_MS = 126;
 const SEEDS = 2 ** 32;
-
-export interface AgentHostEvents extends AgentLoopEvents {
-  /** Provides the memory for the message that `replication` receives next. */
-  readonly replicationRoom?: Room;
-  /** Takes ownership of a replication message. Returns false if there is no room for it. */
-  replication(from: NodeLife, message: Uint8Array): boolean;
-  /** More of a large replication message has arrived. */
-  replicationProgress(from: NodeLife): void;
-  /** A message for another node was sent or dropped, so its memory may be used again. */
-  replicationSettled(message: Uint8Array): void;
-  /** Takes ownership of a batch of publications. Returns false if there is no room for it. */
-  publications(from: NodeId, batch: Uint8Array): boolean;
-  /** A publication counts once for every node that has missed it. */
-  publicationsDropped(count: number): void;
-}
 
 export class AgentHost {
   readonly self: TopologyNode;
   readonly loop: AgentLoop;
   readonly bus: Bus;
   readonly #folder: DataDirectory;
-  readonly replication: MessageStreams;
-  readonly #publications: MessageStreams;
-  readonly #fan: PublicationFan;
-  readonly #events: AgentHostEvents;
   readonly #shared: SharedState;
   readonly #hangs: HangDetector;
 
@@ -55,7 +34,7 @@ export class AgentHost {
     options: AgentHostOptions,
     shared: SharedState,
     log: Log,
-    events: AgentHostEvents,
+    events: AgentLoopEvents & Pick<BusEvents, 'silent'>,
   ): Promise<AgentHost> {
     const security = new BusSecurity(options.security);
     const folder = await DataDirectory.open(options.folder);
@@ -70,17 +49,16 @@ export class AgentHost {
       events: {
         // Messages that arrive before the agent exists are dropped. The protocols tolerate lost messages.
         message: (from, message) => host?.loop.receive(from, message),
-        stream: (from, stream, purpose) => {
-          if (host === undefined) stream.destroy();
-          else if (purpose === 'publications') host.#publications.accept(from, stream);
-          else host.replication.accept(from, stream);
-        },
+        silent: (node) => events.silent?.(node),
       },
     });
     let busPort: number;
     try {
       busPort = await bus.listen({ ...options.bus, announced: options.host });
+      const members = folder.saved?.accepted?.value.nodes.filter(({ node }) => node !== folder.node);
+      await checkVersions(bus, members?.map((one) => addressText(one.host, one.busPort)) ?? options.seeds);
     } catch (error) {
+      await bus.close();
       await folder.close();
       throw listenProblem(error as Error, options);
     }
@@ -98,7 +76,7 @@ export class AgentHost {
     folder: DataDirectory,
     shared: SharedState,
     log: Log,
-    events: AgentHostEvents,
+    events: AgentLoopEvents,
   ) {
     this.self = self;
     this.bus = bus;
@@ -117,51 +95,15 @@ export class AgentHost {
       log,
       events,
     });
-    this.#events = events;
-    const common = {
-      life: self.incarnation,
-      cluster: () => this.loop.clusterId,
-      random: new Random(randomInt(SEEDS)),
-      log,
-    };
-    this.replication = new MessageStreams({
-      ...common,
-      kind: REPLICATION,
-      open: (to) => bus.openStream(to, REPLICATION.purpose),
-      room: events.replicationRoom,
-      take: (from, message) => events.replication(from, message),
-      progress: (from) => events.replicationProgress(from),
-      settled: (message) => events.replicationSettled(message),
-    });
-    this.#fan = new PublicationFan((to, batch) => this.#publications.send(to, batch));
-    this.#publications = new MessageStreams({
-      ...common,
-      kind: PUBLICATIONS,
-      open: (to) => bus.openStream(to, PUBLICATIONS.purpose),
-      take: ({ node }, batch) => {
-        // The stream stays open, because there may be room for the next batch.
-        if (!events.publications(node, batch)) events.publicationsDropped(publicationCount(batch));
-        return true;
-      },
-      progress: () => {},
-      settled: (batch, isSent) => this.#fan.settled(batch, isSent),
-    });
   }
 
-  tick(): void {
+  /** Returns the time until the next tick. Most of an idle node's CPU time goes into waking up. */
+  tick(): number {
     this.#shared.countWorkerTick();
     const { monotonicMs } = hostClocks();
     this.bus.tick(monotonicMs);
-    this.replication.tick(monotonicMs);
-    this.#publications.tick(monotonicMs);
-    const dropped = this.#fan.takeDropped();
-    if (dropped > 0) this.#events.publicationsDropped(dropped);
     this.loop.tick(this.#hangs.isHung(monotonicMs, this.loop.leaseMs));
-  }
-
-  /** Takes ownership of the batch, which may be lost on its way to any of the nodes. */
-  sendPublications(to: readonly NodeId[], batch: Uint8Array): void {
-    this.#fan.send(to, batch);
+    return this.loop.isCalm ? CALM_TICK_MS : TICK_MS;
   }
 
   status(): AgentStatus {
@@ -171,8 +113,6 @@ export class AgentHost {
   async close({ leaves }: CloseOptions): Promise<void> {
     if (leaves) this.loop.leave();
     await this.loop.idle();
-    this.replication.close();
-    this.#publications.close();
     await this.bus.close();
     await this.#folder.close();
   }

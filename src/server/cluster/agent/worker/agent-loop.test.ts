@@ -198,16 +198,13 @@ test('invalid messages are ignored, and logged once per sender', async () => {
   await world.tick();
 });
 
-test('a node that is too old is reported as an error, and again after ten minutes', async () => {
+test('a node is calm once nothing has changed for a while, until the next change', async () => {
   const { world, writer } = await withWriter();
-  const errorsAfter = (ms: number): string[] => {
-    world.nowMs += ms;
-    writer.loop.receive('n9', { life: '1-9f3a01c2', body: { kind: 'swim/gossip', news: [] } });
-    return writer.log.lines.filter((line) => line.startsWith('error'));
-  };
-  assert.match(errorsAfter(0).join(), /Ignoring the node n9, because .* too old .* e1778740/);
-  assert.deepEqual([errorsAfter(599_000).length, errorsAfter(1_000).length], [1, 2]);
-  assert.equal(eventsOf([writer], 'node-too-old').length, 2);
+  assert.ok(!writer.loop.isCalm);
+  for (let tick = 0; tick < 200; tick++) await world.tick();
+  assert.ok(writer.loop.isCalm);
+  writer.loop.release();
+  assert.ok(!writer.loop.isCalm);
 });
 
 test('a well-formed message with impossible contents does not end the node', async () => {

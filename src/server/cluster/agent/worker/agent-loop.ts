@@ -28,6 +28,7 @@ import {
   type Topology,
   type TopologyChange,
   type TopologyNode,
+  topologyDefaults,
   topologyEvents,
   topologyProblems,
 } from '../../../../topology/index.js';
@@ -46,8 +47,8 @@ import { contradictionWith, type Envelope, readEnvelope } from './agent-message.
 const MAX_DESCRIBED_CHANGES = 50;
 /** Nodes that start together find each other within this time. */
 const ALONE_WARNING_MS = 10_000;
-/** A node that is too old keeps sending messages, and is reported again after this time. */
-const TOO_OLD_AGAIN_MS = 600_000;
+/** A failover, with all its timers, follows its first sign within this time. */
+const UNSETTLED_MS = 3_000;
 
 export interface AgentLoopEvents {
   topology(topology: Topology, exitNotice: PreparedExitNotice | undefined): void;
@@ -86,7 +87,6 @@ export class AgentLoop {
   readonly #loggedSenders = new LogLimit();
   /** A node that is cut off repeats its proposals twice a second, which would fill the timeline. */
   readonly #notedProposals = new LogLimit();
-  readonly #notedOldNodes = new LogLimit({ periodMs: TOO_OLD_AGAIN_MS });
   #deferredSends: DeferredSend[] = [];
   /** A primary that votes sends its requests to itself too. */
   readonly #toSelf: Envelope[] = [];
@@ -98,6 +98,7 @@ export class AgentLoop {
   #failedNodes: readonly NodeId[] = [];
   #leftNodes: readonly NodeId[] = [];
   #hasLeft = false;
+  #calmAtMs = 0;
   /** When to warn that no other node was found. */
   #aloneAtMs: number | undefined;
 
@@ -131,7 +132,15 @@ export class AgentLoop {
     return known && addressText(known.host, known.busPort);
   }
 
-  /** Must be called about every 50 ms. Throws if another process runs as this node. */
+  /** True if no timer needs to be exact: nothing has been noted or committed for a while, and the write lease is not a short one. */
+  get isCalm(): boolean {
+    return (
+      (this.leaseMs ?? 0) >= topologyDefaults.lease.leaseMs &&
+      this.#options.clocks().monotonicMs >= this.#calmAtMs
+    );
+  }
+
+  /** Must be called about every 50 ms, unless `isCalm` is true. Throws if another process runs as this node. */
   tick(isMainHung: boolean): void {
     const { endReason } = this.#agent;
     if (endReason !== undefined) throw new JoinError(endReason);
@@ -263,6 +272,7 @@ export class AgentLoop {
     if (committed !== undefined && committed !== this.#topology) {
       this.#describe(committed, reading.wallMs);
       this.#topology = committed;
+      this.#calmAtMs = reading.monotonicMs + UNSETTLED_MS;
       this.#notedProposals.clear();
       events.topology(committed, this.#agent.exitNotice);
     }
@@ -348,17 +358,11 @@ export class AgentLoop {
 
   #note(text: string, event?: AgentEvent): void {
     const { log, clocks } = this.#options;
+    this.#calmAtMs = clocks().monotonicMs + UNSETTLED_MS;
     const isProposal = event?.kind === 'proposal';
     if (isProposal && !this.#notedProposals.passes(text.replace(/\d+ ms/g, ''))) return;
-    const isTooOld = event?.kind === 'node-too-old';
-    if (isTooOld) {
-      // Another node has answered, so the advice for a node that is alone would mislead.
-      this.#aloneAtMs = undefined;
-      if (!this.#notedOldNodes.passes(event.node, clocks().monotonicMs)) return;
-    }
     this.#timeline.add({ atMs: clocks().wallMs, text, ...(event !== undefined && { event }) });
-    if (isTooOld) log.error(text);
-    else if (isProposal) log.info(text);
+    if (isProposal) log.info(text);
     else log.debug(text);
   }
 

@@ -1,0 +1,1 @@
+export { hostLookups, lookupOption } from './host-lookups.js';
