@@ -12,6 +12,7 @@ const benches: Record<string, string> = {
   misses: 'the misses on traces under both eviction policies, compared with Redis, Valkey and memcached',
   lru: 'the in-process cache nuthatch/lru, compared with lru-cache',
   replication: 'the cost of a replica for its primary',
+  cluster: 'replicated deletes and scripts, fan-out, transactions and an idle cluster, compared with Valkey',
   move: 'how long it takes to move slots to a new shard, compared with Valkey',
   failover: 'how long a shard cannot be written after its primary has failed, compared with Valkey',
   scale: 'how traffic, topology size and planning time grow from 3 to 1,000 simulated nodes',

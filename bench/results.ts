@@ -29,6 +29,7 @@ export const tablePages = {
   'replication:deletes': 'docs/benchmarks/server.md',
   'replication:lag': 'docs/benchmarks/server.md',
   'replication:sync': 'docs/benchmarks/server.md',
+  cluster: 'docs/benchmarks/server.md',
   failover: 'docs/benchmarks/server.md',
   'failover:soak': 'docs/benchmarks/server.md',
   partition: 'docs/benchmarks/server.md',

@@ -3,7 +3,7 @@
  *
  *   line ('+OK', ':1', 'STORED', ...)  -> one reply
  *   '$64' or 'VALUE key 0 64'          -> skips 64 + 2 bytes -> one reply (memcached: after the line 'END')
- *   '*3' and three strings             -> one reply
+ *   '*3' and three items               -> one reply
  *   '$-1', '_' or a lone 'END'         -> one reply, a miss
  *
  * The bytes may be split anywhere.
@@ -72,6 +72,7 @@ export class ReplyScanner {
       return;
     }
     if (first === ASTERISK) this.#items = this.#lastNumber();
+    else if (this.#items > 0) this.#items--;
     if (this.#items > 0) return;
     this.replies++;
     if (first === DOLLAR || first === UNDERSCORE) this.#miss();

@@ -43,7 +43,7 @@ export async function runCollections(
   const rows: Row[] = [];
   for (const members of [10, 1_000]) {
     await onEachEmpty(servers, async (client) => {
-      for (const write of WRITES) await fill(client, write, ALL_MEMBERS / members, members);
+      for (const write of WRITES) await fillCollections(client, write, ALL_MEMBERS / members, members);
     });
     for (const command of Object.keys(collectionRequests) as CollectionTraffic['command'][]) {
       const name = `${command} (${members.toLocaleString('en')})`;
@@ -110,16 +110,20 @@ async function cpuUs(
 async function usedMb(client: AdminClient, write: Write, keys: number, members: number): Promise<number> {
   const used = async (): Promise<number> => Number((await client.info()).get('used_memory'));
   const before = await used();
-  await fill(client, write, keys, members);
+  await fillCollections(client, write, keys, members);
   return ((await used()) - before) / 2 ** 20;
 }
 
-async function longestWriteMs(client: AdminClient): Promise<number> {
+export async function longestWriteMs(
+  client: AdminClient,
+  writes: readonly Write[] = WRITES,
+  members = LARGE,
+): Promise<number> {
   await client.call('CONFIG', 'SET', 'slowlog-log-slower-than', '20', 'slowlog-max-len', '10000');
   let longestUs = 0;
-  for (const write of WRITES) {
+  for (const write of writes) {
     await client.call('SLOWLOG', 'RESET');
-    await fill(client, write, 1, LARGE);
+    await fillCollections(client, write, 1, members);
     for (const [, , us, [name]] of (await client.call('SLOWLOG', 'GET', '-1')) as [
       number,
       number,
@@ -132,7 +136,12 @@ async function longestWriteMs(client: AdminClient): Promise<number> {
 }
 
 /** Each request adds ten members. Their scores are not in order. */
-async function fill(client: AdminClient, write: Write, keys: number, members: number): Promise<void> {
+export async function fillCollections(
+  client: AdminClient,
+  write: Write,
+  keys: number,
+  members: number,
+): Promise<void> {
   const calls: Promise<unknown>[] = [];
   for (let n = 0; n < keys; n++) {
     for (let first = 0; first < members; first += 10) {

@@ -22,6 +22,8 @@ export interface Contender {
   /** Whether this is Nuthatch. */
   readonly ours: boolean;
   readonly command: string;
+  /** The path of bin/nuthatch.mjs, if this is Nuthatch. */
+  readonly program?: string;
   readonly arguments: (port: number, maxMemoryBytes: number, directory: string) => string[];
 }
 
@@ -131,6 +133,7 @@ function findNuthatch(name: string, program: string, nodeArguments: readonly str
     dialect: 'resp',
     version,
     ours: true,
+    program,
     command: process.execPath,
     arguments: (port, maxMemoryBytes) => [
       ...nodeArguments,

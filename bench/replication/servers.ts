@@ -24,7 +24,7 @@ const MAX_MEMORY_BYTES = 2 ** 30;
 
 export async function startServers(contender: Contender): Promise<Servers> {
   const standalone = await start(contender, SERVER_CORE);
-  const pair = await (contender.ours ? startPinnedShard() : startPair(contender));
+  const pair = await (contender.ours ? startPinnedShard(contender) : startPair(contender));
   const stop = async (): Promise<void> => {
     await pair.stop();
     await standalone.stop();
@@ -39,8 +39,8 @@ export function hasSynced(info: ReadonlyMap<string, string>): boolean {
 
 type Pair = Pick<Servers, 'port' | 'replicaPort' | 'stop'>;
 
-async function startPinnedShard(): Promise<Pair> {
-  const { port, replicaPort, primary, replica, stop } = await startShard(MAX_MEMORY_BYTES);
+async function startPinnedShard({ program }: Contender): Promise<Pair> {
+  const { port, replicaPort, primary, replica, stop } = await startShard(MAX_MEMORY_BYTES, program);
   pin(primary.pid as number, SERVER_CORE);
   pin(replica.pid as number, LOAD_CORE);
   return { port, replicaPort, stop };

@@ -20,13 +20,13 @@ export interface Shard {
 export const START_DEADLINE_MS = 30_000;
 
 /** Resolves when the replica is online. */
-export async function startShard(maxMemoryBytes: number): Promise<Shard> {
+export async function startShard(maxMemoryBytes: number, program = builtProgram): Promise<Shard> {
   const directory = temporaryDirectory();
   const ports = await Promise.all(Array.from({ length: 6 }, freePort));
   const addresses = [0, 1, 2].map((i) => `127.0.0.1:${ports[i]}@${ports[i + 3]}`);
   const start = (i: number): ChildProcess => {
     const args = [
-      ...[builtProgram, 'start', '--port', `${ports[i]}`, '--bus-port', `${ports[i + 3]}`],
+      ...[program, 'start', '--port', `${ports[i]}`, '--bus-port', `${ports[i + 3]}`],
       ...['--join', addresses.toSpliced(i, 1).join(), '--data', `${directory}/${i}`, '--log-level', 'warn'],
       ...['--max-memory', `${maxMemoryBytes / 2 ** 20}mb`, i === 2 ? '--voter' : '--cluster'],
     ];
@@ -34,7 +34,7 @@ export async function startShard(maxMemoryBytes: number): Promise<Shard> {
   };
   const children = [0, 1, 2].map(start);
   for (const port of ports.slice(0, 3)) await waitForInfo(port, () => true, START_DEADLINE_MS);
-  await promisify(execFile)(process.execPath, [builtProgram, 'cluster', 'init', ...addresses]);
+  await promisify(execFile)(process.execPath, [program, 'cluster', 'init', ...addresses]);
   await waitForInfo(ports[0], hasOnlineReplica, START_DEADLINE_MS);
   return {
     port: ports[0],
