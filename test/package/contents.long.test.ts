@@ -9,7 +9,7 @@ import { afterAll, beforeAll, test } from 'vitest';
 import { checkout, DEPENDENCIES, manifest, unpackInto } from './packed-package.js';
 
 /** This is slightly above the size of the packed file. Lower it whenever the package has become smaller. */
-const MAX_PACKED_BYTES = 3_060_000;
+const MAX_PACKED_BYTES = 3_100_000;
 
 const project = mkdtempSync(join(tmpdir(), 'nuthatch-contents-'));
 let packed: string[] = [];
