@@ -4,7 +4,7 @@ import { test } from 'vitest';
 import { HostLookups } from './host-lookups.js';
 
 /** A name server that answers when the test says so. */
-function setUp(isAnswered = (host: string) => !host.startsWith('dead')) {
+function setUp() {
   const running = new Map<string, (outcome: string | Error) => void>();
   const timers = new Set<{ atMs: number; run: () => void }>();
   let nowMs = 0;
@@ -16,7 +16,7 @@ function setUp(isAnswered = (host: string) => !host.startsWith('dead')) {
           typeof address === 'string' ? resolve([{ address, family: 4 }]) : reject(address),
         );
       }),
-    isAnswered: async (host) => isAnswered(host),
+    lookUpOutside: async (host) => (host === 'alive' ? [{ address: '10.0.0.1', family: 4 }] : []),
     now: () => nowMs,
     later(run, ms) {
       const timer = { atMs: nowMs + ms, run };
@@ -26,10 +26,10 @@ function setUp(isAnswered = (host: string) => !host.startsWith('dead')) {
   });
   return {
     running: () => [...running.keys()],
-    ask(host: string) {
+    ask(host: string, maxAgeMs?: number) {
       const controller = new AbortController();
       const call = { result: 'pending', giveUp: () => controller.abort() };
-      lookups.lookUp(host, controller.signal).then(
+      lookups.lookUp(host, controller.signal, maxAgeMs).then(
         ([{ address }]) => (call.result = address),
         (error) => (call.result = error.code),
       );
@@ -69,33 +69,43 @@ test('names without an answer take one of the two places, however often they are
   assert.deepEqual(dns.running(), ['dead-2'], 'the names take turns');
 });
 
-test('a name that the server answers overtakes one that it does not', async () => {
+test('a name that waits behind one without an answer is looked up outside of the process', async () => {
   const dns = setUp();
   dns.ask('dead');
   const call = dns.ask('alive');
   await dns.pass(200);
-  await dns.answer('alive', '10.0.0.1');
   assert.deepEqual([call.result, dns.running()], ['10.0.0.1', ['dead']]);
 });
 
-test('an answer that comes after its caller has given up serves the next one, until it is old or denied', async () => {
-  const dns = setUp(() => false);
+test('an answer that comes after its caller has given up serves the next attempt, but no later one', async () => {
+  const dns = setUp();
   const first = dns.ask('slow');
   await dns.pass(2_000);
   first.giveUp();
   await dns.answer('slow', '10.0.0.1');
-  const resultAfterWait = async (): Promise<string> => {
-    const call = dns.ask('slow');
-    await dns.pass(200);
-    return call.result;
-  };
-  assert.equal(await resultAfterWait(), '10.0.0.1');
-  await dns.pass(300_000);
-  assert.equal(await resultAfterWait(), 'pending');
-  await dns.answer('slow', '10.0.0.2');
-  assert.equal(await resultAfterWait(), '10.0.0.2');
-  await dns.answer('slow', failure('ENOTFOUND'));
-  assert.equal(await resultAfterWait(), 'pending');
+  const next = dns.ask('slow');
+  await dns.pass(200);
+  assert.equal(next.result, '10.0.0.1');
+  await dns.pass(5_000);
+  const later = dns.ask('slow');
+  await dns.pass(200);
+  assert.equal(later.result, 'pending');
+});
+
+test('only a caller that asks for it gets an earlier answer while DNS is slow, until the name is denied', async () => {
+  const dns = setUp();
+  dns.ask('node');
+  await dns.answer('node', '10.0.0.1');
+  const calls = [dns.ask('node'), dns.ask('node', 60_000)];
+  await dns.pass(200);
+  assert.deepEqual(
+    calls.map(({ result }) => result),
+    ['pending', '10.0.0.1'],
+  );
+  await dns.answer('node', failure('ENOTFOUND'));
+  const denied = dns.ask('node', 60_000);
+  await dns.pass(200);
+  assert.equal(denied.result, 'pending');
 });
 
 test('a quick lookup is never replaced by an earlier answer', async () => {

@@ -6,24 +6,29 @@
  *
  * - All callers of one name share one lookup, which goes on when they give up.
  * - One lookup runs at a time, which leaves the other place to the application.
- * - A caller that has waited for SLOW_MS gets the last answer for its name, if that is recent.
- * - If there is none, and another name is in the way, the first name server is asked directly, which needs no thread. If it
- *   replies, the lookup will be quick too, and may use the second place. The reply itself is not used, because it ignores the
- *   hosts file and the search domains.
+ * - A name that has waited for its turn for SLOW_MS is also looked up with `getent`, which uses the same resolver and hosts file,
+ *   but no thread of this process. On a system without that program, it keeps waiting.
+ * - A caller that has waited for SLOW_MS may get an earlier answer: see `lookUp`.
  */
+import { execFile } from 'node:child_process';
 import dns, { type LookupAddress } from 'node:dns';
-import type { LookupFunction } from 'node:net';
+import { isIP, type LookupFunction } from 'node:net';
 
 const SLOW_MS = 200;
-const PROBE_MS = 1_000;
-const REMEMBERED_MS = 300_000;
+/** Callers may have given up on a lookup that takes this long. */
+const LATE_MS = 1_000;
+/** A late answer is valid for this time, which is longer than the pause between two attempts to connect. */
+const LATE_ANSWER_MS = 5_000;
+const MAX_OUTSIDE = 8;
+/** A resolver tries its next name server after 5 s. */
+const OUTSIDE_MS = 8_000;
 /** Beyond this number, the name that was first asked for is forgotten. The largest cluster has 1,000 nodes. */
 const MAX_NAMES = 2_048;
 
 export interface Resolvers {
   lookUp(host: string): Promise<LookupAddress[]>;
-  /** Resolves to true if the first name server replies quickly, with whatever result. */
-  isAnswered(host: string): Promise<boolean>;
+  /** Needs no thread. Resolves with no address if it fails for any reason. */
+  lookUpOutside(host: string): Promise<LookupAddress[]>;
   now(): number;
   /** Returns a function that cancels the timer. */
   later(run: () => void, ms: number): () => void;
@@ -37,28 +42,37 @@ interface Waiter {
 interface Name {
   readonly host: string;
   readonly waiters: Set<Waiter>;
-  /** The lookup in progress. It never rejects. */
-  running: Promise<void> | undefined;
+  /** The lookups in progress, inside and outside of this process. They never reject. */
+  running?: Promise<void> | undefined;
+  outside?: Promise<void> | undefined;
   startedMs: number;
-  wasSlow: boolean;
-  known: { readonly addresses: LookupAddress[]; readonly untilMs: number } | undefined;
+  /** The last answer. It is late if it has taken LATE_MS. */
+  known?:
+    | { readonly addresses: LookupAddress[]; readonly atMs: number; readonly isLate: boolean }
+    | undefined;
 }
 
 export class HostLookups {
   readonly #resolvers: Resolvers;
   readonly #names = new Map<string, Name>();
-  #running = 0;
+  #isRunning = false;
+  #outside = 0;
 
   constructor(resolvers: Resolvers) {
     this.#resolvers = resolvers;
   }
 
-  lookUp(host: string, signal?: AbortSignal): Promise<LookupAddress[]> {
+  /**
+   * @param signal Says that the caller has given up.
+   * @param maxAgeMs How old an answer may be if the lookup is slow. Only a caller that verifies whom it has reached may raise
+   *   this, because a cache at a former address has missed deletes. By default, only a late answer that has just arrived is used.
+   */
+  lookUp(host: string, signal?: AbortSignal, maxAgeMs = 0): Promise<LookupAddress[]> {
     const name = this.#nameOf(host);
     let end = (): void => {};
     return new Promise<LookupAddress[]>((resolve, reject) => {
       const waiter = { resolve, reject };
-      const cancel = this.#resolvers.later(() => void this.#onSlow(name, waiter), SLOW_MS);
+      const cancel = this.#resolvers.later(() => this.#onSlow(name, waiter, maxAgeMs), SLOW_MS);
       end = () => {
         cancel();
         name.waiters.delete(waiter);
@@ -70,9 +84,10 @@ export class HostLookups {
     }).finally(() => end());
   }
 
-  /** Resolves when the lookup of this name that is in progress has ended. Until then, it keeps the process alive. */
+  /** Resolves when the lookups of this name that are in progress have ended. Until then, they keep the process alive. */
   async settled(host: string): Promise<void> {
-    await this.#names.get(host)?.running;
+    const name = this.#names.get(host);
+    await Promise.all([name?.running, name?.outside]);
   }
 
   #nameOf(host: string): Name {
@@ -82,58 +97,63 @@ export class HostLookups {
       if (this.#names.size < MAX_NAMES) break;
       if (name.waiters.size === 0) this.#names.delete(name.host);
     }
-    const startedMs = Number.NEGATIVE_INFINITY;
-    const name: Name = {
-      host,
-      waiters: new Set(),
-      running: undefined,
-      startedMs,
-      wasSlow: false,
-      known: undefined,
-    };
+    const name: Name = { host, waiters: new Set(), startedMs: Number.NEGATIVE_INFINITY };
     this.#names.set(host, name);
     return name;
   }
 
   /** The name whose last lookup is the oldest comes first, so that one without an answer cannot take every turn. */
   #startNext(): void {
-    if (this.#running > 0) return;
+    if (this.#isRunning) return;
     let next: Name | undefined;
     for (const name of this.#names.values())
       if (name.waiters.size > 0 && (next === undefined || name.startedMs < next.startedMs)) next = name;
     if (next !== undefined) next.running = this.#run(next);
   }
 
-  async #onSlow(name: Name, waiter: Waiter): Promise<void> {
-    const resolvers = this.#resolvers;
-    const isBlocked = (): boolean =>
-      name.running === undefined && name.waiters.has(waiter) && this.#running < 2;
-    // The last answer may be out of date, so a name that only waits for its turn tries to get a new one first.
-    if (isBlocked() && !name.wasSlow && (await resolvers.isAnswered(name.host)) && isBlocked())
-      name.running = this.#run(name);
-    else if (name.known !== undefined && resolvers.now() < name.known.untilMs)
-      waiter.resolve(name.known.addresses);
+  #onSlow(name: Name, waiter: Waiter, maxAgeMs: number): void {
+    const { known } = name;
+    if (name.running === undefined && this.#outside < MAX_OUTSIDE) name.outside ??= this.#runOutside(name);
+    if (known === undefined) return;
+    const ageMs = this.#resolvers.now() - known.atMs;
+    if (ageMs < maxAgeMs || (known.isLate && ageMs < LATE_ANSWER_MS)) waiter.resolve(known.addresses);
   }
 
   async #run(name: Name): Promise<void> {
-    const resolvers = this.#resolvers;
-    this.#running++;
-    name.startedMs = resolvers.now();
+    const startedMs = this.#resolvers.now();
+    this.#isRunning = true;
+    name.startedMs = startedMs;
     try {
-      const addresses = await resolvers.lookUp(name.host);
-      name.known = { addresses, untilMs: resolvers.now() + REMEMBERED_MS };
-      for (const waiter of name.waiters) waiter.resolve(addresses);
+      this.#answer(name, await this.#resolvers.lookUp(name.host), startedMs);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === 'ENOTFOUND') name.known = undefined;
       for (const waiter of name.waiters) waiter.reject(error);
+      name.waiters.clear();
     }
-    name.waiters.clear();
-    name.wasSlow = resolvers.now() - name.startedMs >= PROBE_MS;
     name.running = undefined;
-    this.#running--;
+    this.#isRunning = false;
     this.#startNext();
   }
+
+  async #runOutside(name: Name): Promise<void> {
+    const startedMs = this.#resolvers.now();
+    this.#outside++;
+    const addresses = await this.#resolvers.lookUpOutside(name.host);
+    this.#outside--;
+    name.outside = undefined;
+    if (addresses.length > 0) this.#answer(name, addresses, startedMs);
+  }
+
+  #answer(name: Name, addresses: LookupAddress[], startedMs: number): void {
+    const atMs = this.#resolvers.now();
+    name.known = { addresses, atMs, isLate: atMs - startedMs >= LATE_MS };
+    for (const waiter of name.waiters) waiter.resolve(addresses);
+    name.waiters.clear();
+  }
 }
+
+/** The fake timers of an application's tests must not stop a lookup. */
+const { setTimeout, clearTimeout, performance } = globalThis;
 
 /** The lookups of this thread. */
 export const hostLookups = new HostLookups({
@@ -143,21 +163,24 @@ export const hostLookups = new HostLookups({
       const hints = process.platform === 'win32' ? 0 : dns.ADDRCONFIG;
       dns.lookup(host, { all: true, hints }, (error, all) => (error ? reject(error) : resolve(all)));
     }),
-  async isAnswered(host) {
-    if (host === 'localhost') return true;
-    const resolver = new dns.promises.Resolver({ timeout: PROBE_MS, tries: 1 });
-    resolver.setServers(resolver.getServers().slice(0, 1));
-    return resolver.resolve4(host).then(
-      () => true,
-      ({ code }) => code !== dns.TIMEOUT,
-    );
-  },
+  lookUpOutside: (host) =>
+    new Promise<string>((resolve) => {
+      if (host.startsWith('-')) resolve('');
+      else execFile('getent', ['ahosts', host], { timeout: OUTSIDE_MS }, (_, output) => resolve(output));
+    }).then(addressesIn, () => []),
   now: () => performance.now(),
   later(run, ms) {
     const timer = setTimeout(run, ms);
     return () => clearTimeout(timer);
   },
 });
+
+/** Each line of `getent ahosts` begins with an address. */
+function addressesIn(output: string): LookupAddress[] {
+  return [...new Set(output.match(/^\S+/gm))]
+    .map((address) => ({ address, family: isIP(address) }))
+    .filter(({ family }) => family !== 0);
+}
 
 /** Returns the option `lookup` for `net.connect`. */
 export function lookupOption(addressesOf: (host: string) => Promise<LookupAddress[]>): LookupFunction {

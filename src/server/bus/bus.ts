@@ -48,6 +48,8 @@ const MAX_INCOMING = 4_096;
 const MAX_HANDSHAKES = 128;
 /** A TLS handshake costs about a millisecond, and a thousand at once would delay the renewal of the write lease. */
 const MAX_REPLACED_PER_TICK = 4;
+/** While DNS is slow, an address of this age is good enough, because the handshake shows which node is there. */
+const KNOWN_ADDRESS_MS = 300_000;
 const LOG_AGAIN_MS = 600_000;
 
 const REDIAL_BACKOFF: BackoffShape = { firstMs: 100, maxMs: 3_000, jitter: 'equal' };
@@ -323,7 +325,7 @@ export class Bus {
     const timer = setTimeout(() => attempt.abort(), HANDSHAKE_MS);
     this.#lookups.add(attempt);
     return hostLookups
-      .lookUp(host, signal)
+      .lookUp(host, signal, KNOWN_ADDRESS_MS)
       .catch((error) => {
         if (signal.aborted && !this.#isClosed && this.#logLimit.passes(`${host} dns`, this.#nowMs))
           this.#options.log.warn(
