@@ -38,11 +38,13 @@ const SHARES: unique symbol = Symbol.for('nuthatch.processShares.4');
 
 /**
  * A new process assumes at least this many processes, for at most this long. The first step ends with the first count, and the
- * second once the others have had time to be counted too. The times apply if no server answers.
+ * others once the other processes have had time to be counted too. The last one applies only if a server has accepted the
+ * connection, because many processes that start at once can make it slow.
  */
 const START_STEPS = [
   { processes: Number.MAX_SAFE_INTEGER, ms: 250 },
   { processes: 10, ms: 1_750 },
+  { processes: 10, ms: 8_000 },
 ] as const;
 
 /** The state that is shared by the caches of one process that have the same servers, prefix and groups. */
@@ -58,6 +60,7 @@ interface ProcessShare {
   /** The index in START_STEPS, or its length once the process has started. */
   step: number;
   stepTimer: Timer | undefined;
+  hasReachedServer: boolean;
 }
 
 interface SharedGroup {
@@ -102,6 +105,7 @@ export class LimitSharing {
       hits: undefined,
       step: -1,
       stepTimer: undefined,
+      hasReachedServer: false,
     };
     shares.set(id, share);
     for (const [channel, group] of groups) {
@@ -124,6 +128,9 @@ export class LimitSharing {
         onWake: () => {
           for (const group of share.groups.values()) group.processes = group.all.size;
           divide(share, time);
+        },
+        onReached: () => {
+          share.hasReachedServer = true;
         },
         onThaw: () => {
           for (const group of share.groups.values()) group.busy = new ProcessCountEstimate(1);
@@ -175,7 +182,9 @@ function divide(share: ProcessShare, time: TimeSource, step = 0): void {
     share.step = step;
     share.stepTimer?.cancel();
     const ms = START_STEPS.at(step)?.ms;
-    if (ms !== undefined) share.stepTimer = time.later(() => divide(share, time, step + 1), ms, false);
+    const next = (): void =>
+      divide(share, time, step === 0 || share.hasReachedServer ? step + 1 : START_STEPS.length);
+    if (ms !== undefined) share.stepTimer = time.later(next, ms, false);
   }
   const least = START_STEPS.at(share.step)?.processes ?? 1;
   for (const { queue, cap, processes } of share.groups.values())

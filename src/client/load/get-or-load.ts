@@ -249,6 +249,9 @@ export class GetOrLoad {
   /** Runs the loader without a load lease, because no server answers, or because the read has waited too long. */
   bypass(load: Load<Caller>, ending: BypassEnding): Promise<void> | void {
     const { cycles, local, reporter } = this.#cache;
+    // By the time that the group has room, the server may answer again, and another process may have loaded the key.
+    const turn = ending === 'unanswered' && !load.isUnanswered ? this.#turns.join(load) : undefined;
+    if (turn !== undefined) return new Miss(this, this.#cache, load).askInTurn(turn);
     reporter.counts.around++;
     const callers = [...load.callers];
     if (ending === 'unanswered' && !load.isUnanswered && !local.flights.unanswered(load)) {

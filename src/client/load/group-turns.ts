@@ -5,6 +5,8 @@
  *   granted, but the group is full ── release the load lease ── wait for a turn ── ask again ──┬── granted: load, ahead of the queue
  *                                                                                             └── a hit, or a wait: pass the turn on
  *
+ * A load whose read has got no answer also asks again in its turn, instead of bypassing a server that was only busy.
+ *
  * A turn is a place in the group that is held during that one round trip. The keys of a batch share one.
  */
 
@@ -50,8 +52,8 @@ export class GroupTurns {
   }
 
   /**
-   * Returns the turn that a load has to wait for, or undefined if it keeps its load lease. It does so if it has room, if no other
-   * process has any, if it goes ahead of the queue anyway, or if the lease belongs to a `forceFresh`.
+   * Returns the turn that a load has to wait for, or undefined if it enters the group directly. It does so if it has room, if no other
+   * process has any, if it goes ahead of the queue anyway, or if it has `forceFresh`.
    */
   join(load: Load<Caller>): Turn | undefined {
     const { cycles, groups, reporter } = this.#cache;

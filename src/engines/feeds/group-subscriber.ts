@@ -32,6 +32,7 @@ export interface CountedProcess {
   sharedNow(): number;
   beforeCount(): void;
   onChange(): void;
+  onReached(): void;
   onRefused(error: ClientError): void;
 }
 
@@ -84,6 +85,7 @@ export class GroupSubscriber {
   #createConnection(): Connection {
     return new Connection({
       ...this.#server,
+      onReached: this.#process.onReached,
       onEvent: (event) => this.#onConnectionEvent(event),
       onPush: ([kind, , message]) => {
         if (kind === 'message') this.#onMessage(String(message));

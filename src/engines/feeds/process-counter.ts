@@ -42,6 +42,8 @@ export interface ProcessCountListener {
   onWake(): void;
   /** Called when this process has been frozen for so long that it knows as little as a new one. */
   onThaw(): void;
+  /** Called when a server has accepted a connection, before it has answered. */
+  onReached?(): void;
   /** Called when no server is available to report a count. */
   onCountUnknown(): void;
   /** Called once per connection if a server refuses the subscription, for example because the user lacks the permission. */
@@ -79,6 +81,7 @@ export class ProcessCounter implements ProcessCounting {
       sharedNow: () => clock.read(time.now(), time.wallMs?.() ?? 0),
       beforeCount: () => this.#beforeCount(),
       onChange: () => this.#reportCounts(),
+      onReached: () => listener.onReached?.(),
       onRefused: listener.onRefused,
     };
     const create = (server: DriverServer) => new GroupSubscriber(server, channels, this.#process, time);
