@@ -349,8 +349,9 @@ function heldBytes({ bytes }: Block, written: number): number {
   return Math.max(written, Math.min(bytes.length, LARGEST_KEPT_BYTES));
 }
 
-/** Beyond the sizes of the pool, new blocks are not filled with zeros. */
 /**
+ * Beyond the sizes of the pool, new blocks are not filled with zeros.
+ *
  * A writer that kept doubling would leave as much garbage as its reply has bytes, which no limit counts. A large one therefore
  * grows once, to the most that a client may use. Only the pages that are written take memory.
  */
