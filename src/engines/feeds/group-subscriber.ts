@@ -1,5 +1,4 @@
 /** Subscribes to the channels of the loader groups on one server, and counts their subscribers (see process-counter.ts). */
-import type { Reply } from '../../resp/index.js';
 import { Connection } from '../connection/connection.js';
 import type { ConnectionEvent } from '../connection/connection-event.js';
 import { utf8Text } from '../connection/string-decoders.js';
@@ -11,6 +10,7 @@ import { type Activity, periodAt } from './activity.pure.js';
 import { BusyPeriods, channelsToCount, processCountsOf } from './busy-periods.js';
 import type { ProcessCounts } from './process-count-estimate.pure.js';
 import type { SharedClock } from './shared-clock.pure.js';
+import { COUNTING_MESSAGE, SubscriberCounts } from './subscriber-counts.js';
 
 /** The interval between two counts. A process that has exited without closing its cache is noticed within this time. */
 const ASK_MS = 2_000;
@@ -50,6 +50,7 @@ export class GroupSubscriber {
   readonly #process: CountedProcess;
   readonly #time: TimeSource;
   readonly #retries: DenialRetries;
+  readonly #subscribers = new SubscriberCounts(ANSWER_MS);
   #connection: Connection;
   /** It is undefined while the connection is not ready. */
   #periods: BusyPeriods | undefined;
@@ -88,7 +89,7 @@ export class GroupSubscriber {
       onReached: this.#process.onReached,
       onEvent: (event) => this.#onConnectionEvent(event),
       onPush: ([kind, , message]) => {
-        if (kind === 'message') this.#onMessage(String(message));
+        if (kind === 'message' && String(message) !== COUNTING_MESSAGE) this.#onMessage(String(message));
       },
     });
   }
@@ -122,7 +123,7 @@ export class GroupSubscriber {
     const { own } = this.#process;
     let isCounted = mayBeCounted;
     try {
-      isCounted &&= ((await this.#countSubscribers([own.name])).get(own.name) ?? 0) > 0;
+      isCounted &&= ((await this.#subscribers.count(this.#connection, [own.name])).get(own.name) ?? 0) > 0;
       if (isCounted) {
         this.#later(() => void this.#join(true), ASK_MS);
         await this.#count();
@@ -178,7 +179,10 @@ export class GroupSubscriber {
     if (announces) this.#isWakingUnannounced = false;
     await this.#renewPeriods(period);
     const channels = this.#channels;
-    const subscribers = await this.#countSubscribers(channels.flatMap((one) => channelsToCount(one, period)));
+    const subscribers = await this.#subscribers.count(
+      this.#connection,
+      channels.flatMap((one) => channelsToCount(one, period)),
+    );
     const byChannel = new Map(channels.map((one) => [one, processCountsOf(subscribers, one, period)]));
     // A count that had to subscribe first can be overtaken by a later one.
     if (askedMs >= (this.count?.askedMs ?? 0)) this.count = { askedMs, byChannel };
@@ -215,16 +219,4 @@ export class GroupSubscriber {
       ),
     );
   }
-
-  async #countSubscribers(channels: readonly string[]): Promise<ReadonlyMap<string, number>> {
-    return countsOf(await this.#connection.call(['PUBSUB', 'NUMSUB', ...channels], ANSWER));
-  }
-}
-
-/** Parses the reply to PUBSUB NUMSUB, in which channels and counts alternate. */
-function countsOf(reply: Reply<string>): Map<string, number> {
-  const counts = new Map<string, number>();
-  if (!Array.isArray(reply)) return counts;
-  for (let at = 0; at + 1 < reply.length; at += 2) counts.set(String(reply[at]), Number(reply[at + 1]));
-  return counts;
 }

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'vitest';
+import { test, vi } from 'vitest';
 import type { ConnectionOptions } from '../connection/connection-options.js';
 import { eventually, type FakePeer, FakeServer, ManualTime } from '../connection/fake-server.testkit.js';
 import { FeedServers } from './feed-servers.js';
@@ -91,14 +91,33 @@ test('a process subscribes, announces itself, and asks for the number of subscri
   });
 });
 
-test('among very many processes, a new one does not make all others count again', async () => {
+test('among very many processes, a new one does not make all others count again', async (t) => {
+  const random = vi.spyOn(Math, 'random').mockReturnValue(0.5);
+  t.onTestFinished(() => random.mockRestore());
   await withCounter(async ({ peer, time, counts }) => {
     await subscribes(peer);
     await answers(peer, 'SUBSCRIBE', SUBSCRIBED);
-    await answers(peer, 'PUBSUB', counted(1e15));
+    await answers(peer, 'PUBSUB', counted(1_000));
     await eventually(() => counts.length === 1, 'the number was reported');
     await asksAgain(peer, time);
     assert.equal((await peer.request())[0], 'PUBSUB');
+  });
+});
+
+test('if Valkey reports a memory address as the number of subscribers, one PUBLISH counts them', async () => {
+  const ADDRESS = 140_153_297_597_063;
+  await withCounter(async ({ peer, time, counts }) => {
+    await subscribes(peer);
+    await joins(peer, 7);
+    const steps = [[ADDRESS, 8], [ADDRESS], [ADDRESS - 7, 9]];
+    for (const [at, [reported, receivers]] of steps.entries()) {
+      await eventually(() => counts.length === at + 1, 'the number was reported');
+      await asksAgain(peer, time);
+      await answers(peer, 'PUBSUB', counted(reported));
+      if (receivers !== undefined) await answers(peer, 'PUBLISH', `:${receivers}\r\n`);
+    }
+    await eventually(() => counts.length === 4, 'the last number was reported');
+    assert.deepEqual(counts, [7, 8, 8, 9]);
   });
 });
 
