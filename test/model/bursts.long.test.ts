@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { test } from 'vitest';
 import { type Cache, createCache } from '#layers/client';
 import { ioredisLibrary, nodeRedisLibrary } from '../conformance/existing-clients.js';
+import { asOwnProcess } from '../harness/own-process.js';
 import { missingRedis } from '../harness/servers.js';
 import { skipFor } from '../harness/skip.js';
 import { isFullRun, sized } from '../harness/test-size.js';
@@ -27,9 +28,9 @@ const numbers = (count: number): number[] => Array.from({ length: count }, (_, i
 const tagsOf = (i: number): string[] => [`own ${i}`, `shared ${i % 7}`];
 const shortQueue = nodeRedisLibrary(undefined, { commandsQueueMaxLength: 20 }).one;
 
-function open(engine: ModelEngine, errors: Set<string>, limits = {}): Cache {
+function open(engine: ModelEngine, errors: Set<string>, limits = {}, more = {}): Cache {
   const connection = { maxSilenceMs: 30_000, ...limits };
-  const cache = createCache({ ...engine.storage(1, false).options, ...PATIENCE, connection });
+  const cache = createCache({ ...engine.storage(1, false).options, ...PATIENCE, connection, ...more });
   cache.on('cacheError', ({ operation, error }) => errors.add(`${operation}: ${error}`));
   return cache;
 }
@@ -50,11 +51,15 @@ for (const [name, start, skip] of [
       open(engine, errors, { maxPendingCalls: 1, maxPendingBytes: 1_024 }),
     ];
     const usual = open(engine, errors);
+    // Most loads of these find their group full, and have to ask again in their turn.
+    const groups = { default: { cap: 9, processes: 3, maxQueuedMs: 60_000 } };
+    const crowded = numbers(3).map(() => open(engine, errors, {}, { groups, ...asOwnProcess() }));
+    const all = [...small, usual, ...crowded];
     t.onTestFinished(async () => {
-      await Promise.all([...small, usual].map((cache) => cache.close()));
+      await Promise.all(all.map((cache) => cache.close()));
       await engine.stop();
     });
-    await Promise.all([...small, usual].map((cache) => cache.ready()));
+    await Promise.all(all.map((cache) => cache.ready()));
 
     let loads = 0;
     const read = (cache: Cache, i: number): Promise<number> => {
@@ -64,9 +69,14 @@ for (const [name, start, skip] of [
       };
       return cache.getOrLoad(`k${i}`, load, { tags: tagsOf(i) });
     };
-    const cold = numbers(1_000);
-    const results = await Promise.all(small.map((cache) => Promise.all(cold.map((i) => read(cache, i)))));
-    assert.deepEqual(results, [cold, cold]);
+    const cold = numbers(1_300);
+    for (const [caches, keys] of [
+      [small, cold.slice(0, 1_000)],
+      [crowded, cold.slice(1_000)],
+    ] as const) {
+      const results = await Promise.all(caches.map((cache) => Promise.all(keys.map((i) => read(cache, i)))));
+      for (const result of results) assert.deepEqual(result, keys);
+    }
     assert.deepEqual([loads, ...errors], [cold.length]);
 
     // Each tag needs a command of its own on Redis, so these are more than the connection has room for.
