@@ -28,8 +28,9 @@ export type ByteUnit = keyof typeof unitBytes;
 
 /**
  * A size: a number of bytes, or a string with one of the units b, kb, mb and gb, such as `'64mb'`. A kb is 1024 bytes.
+ * The type accepts any string, which is checked at run time.
  */
-export type ByteSize = number | `${number}${ByteUnit}`;
+export type ByteSize = number | `${number}${ByteUnit}` | (string & {});
 
 export const BYTE_SIZE_FORMS = "bytes, or a number with b, kb, mb or gb such as '64mb'";
 

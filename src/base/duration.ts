@@ -36,12 +36,14 @@ export type DurationUnit = 'ms' | 's' | 'm' | 'h' | 'd';
 
 /**
  * A length of time: a number of milliseconds, or a string with a unit, such as `'5m'` or `'10 minutes'`. The units are
- * ms, s, m, h, d and w, and their names in the singular or plural.
+ * ms, s, m, h, d and w, and their names in the singular or plural. The type accepts any string, such as an environment
+ * variable, which is checked at run time.
  */
 export type Duration =
   | number
   | `${number}${'' | ' '}${DurationUnit | 'w'}`
-  | `${number}${'' | ' '}${'msec' | 'millisecond' | 'sec' | 'second' | 'min' | 'minute' | 'hr' | 'hour' | 'day' | 'week'}${'' | 's'}`;
+  | `${number}${'' | ' '}${'msec' | 'millisecond' | 'sec' | 'second' | 'min' | 'minute' | 'hr' | 'hour' | 'day' | 'week'}${'' | 's'}`
+  | (string & {});
 
 export const DURATION_FORMS = "milliseconds, or a number with ms, s, m, h, d or w such as '5m'";
 

@@ -5,13 +5,17 @@
  *   peek, explain                                          load/peek-and-explain.ts
  *   set, delete, expire, writeThrough                      write/writer.ts
  *   increment                                              write/counters.ts
+ *   define                                                 definitions/definition.ts
  *   transaction                                            transactions/open-transaction.ts
  */
 
 import { type InvalidationKind, processWideSymbol, recognizeProcessWide } from '../engines/index.js';
 import type { ByKey } from './batch/by-key.js';
 import type { CacheCore } from './cache-core.js';
-import { batchKeyOf, escapeName, type Key, nameOf } from './keys/key-names.js';
+import { Definition } from './definitions/definition.js';
+import { type DefinitionOptions, partOptionsOf } from './definitions/definition-options.js';
+import type { Id } from './definitions/ids.js';
+import { batchKeyOf, escapeName, type Key, keyAsString, nameOf } from './keys/key-names.js';
 import type { LoaderOfMany } from './load/load-batch.js';
 import { Context } from './load/load-context.js';
 import type { LoadContext, Loader } from './load/load-request.js';
@@ -22,6 +26,7 @@ import type { CacheEventName, CacheListener } from './observe/events.js';
 import type { CacheStats } from './observe/stats.js';
 import { TRACING } from './observe/tracing.js';
 import type {
+  CounterSourceOptions,
   IncrementOptions,
   LoadOptions,
   OutcomeOptions,
@@ -37,6 +42,7 @@ import {
 } from './options/call-options.js';
 import {
   checkClear,
+  checkEnabled,
   checkEntries,
   checkHasNoTtl,
   checkIncrement,
@@ -49,6 +55,7 @@ import {
 import { runTransaction, transactionFor } from './transactions/open-transaction.js';
 import type { Restored } from './values/restored.js';
 import type { Changes } from './write/collected-changes.js';
+import { incrementOrLoad } from './write/loaded-counters.js';
 
 /**
  * This type also allows a number, because `keys.map(cache.delete, cache)` passes the array index as the second
@@ -74,7 +81,7 @@ type Cached<V, T> = [V] extends [object | string | number | bigint | boolean | s
 type Read<V, T> = Restored<Cached<V, T>>;
 
 /** Widens the type of a list's keys, so that the loader of `['a', 'b']` receives strings. */
-type KeyOfBatch<K> = [K] extends [string] ? string : K extends number ? number : string;
+type KeyOfBatch<K> = [K] extends [string] ? string : K extends number ? number : K extends bigint ? bigint : string;
 
 /** The two forms of a `ValueOrTicket`. They let TypeScript conclude that there is a value if there is no ticket. */
 type HitOrMiss<T> =
@@ -117,18 +124,18 @@ export function internalsOf(cache: Cache): CacheInternals {
  * All methods that return a promise report errors by rejecting it, and never throw synchronously. An invalid argument
  * causes a `ClientError` with the code `ARGUMENT`, and an invalid option causes one with the code `OPTIONS`.
  *
- * A key is a string or a safe integer. The number 7 and the string `'7'` are the same key. Every cache accepts both at run
+ * A key is a string, a safe integer or a bigint. `7`, `7n` and `'7'` are the same key. Every cache accepts all of them at run
  * time. In TypeScript, the cache that `createCache` returns is declared with string keys only, so use a part for numbers.
  *
  * @typeParam V The type of the values. Set it with `cache.part<V>()`.
- * @typeParam K The type of keys other than strings. It is `number` for a part, and wherever `V` is given.
+ * @typeParam K The type of keys other than strings. It is `number | bigint` for a part, and wherever `V` is given.
  * @example
  * const cache = createCache('redis://localhost:6379');
  * const user = await cache.getOrLoad('user:7', () => db.findUser(7), { ttl: '10m' });
  * await db.renameUser(7, 'Ada');
  * await cache.delete('user:7');
  */
-export class Cache<V = unknown, K extends number = unknown extends V ? never : number> {
+export class Cache<V = unknown, K extends number | bigint = unknown extends V ? never : number | bigint> {
   readonly #core: CacheCore;
   readonly #reader: Reader;
   /** The full prefix of the keys on the server: the `prefix` option, followed by `#part`. */
@@ -476,15 +483,32 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
    * const attempts = await cache.increment(`logins:${ip}`, 1, { ttl: '1m' });
    * if (attempts > 10) throw new Error('Too many attempts.');
    */
-  increment(key: string | K, by = 1, options?: IncrementOptions): Promise<number> {
+  increment(key: string | K, by?: number, options?: IncrementOptions): Promise<number>;
+  /**
+   * Adds to a counter whose true value is in your database, and which therefore must not start from 0.
+   *
+   * @param key The key of the counter.
+   * @param by The integer to add, which may be negative.
+   * @param options `ifMissing` says whether a missing counter is skipped or loaded.
+   * @returns The new value of the counter, or `undefined` if it was missing and has been skipped.
+   * @example
+   * await db.addLike(postId);
+   * await cache.increment(`likes:${postId}`, 1, { ifMissing: 'skip' });
+   */
+  increment<O extends CounterSourceOptions>(
+    key: string | K,
+    by: number,
+    options: O,
+  ): Promise<'skip' extends O['ifMissing'] ? number | undefined : number>;
+  increment(key: Key, by = 1, options?: Partial<CounterSourceOptions>): Promise<number | undefined> {
     return this.#change('increment', key, () => {
       const name = nameOf(this.#prefix, key);
       checkIncrement(by);
-      return this.#core.counters.increment(
-        name,
-        by,
-        resolveIncrement(options, this.#defaults, this.#core.tagRoom),
-      );
+      const resolved = resolveIncrement(options, this.#defaults, this.#core.tagRoom);
+      const add = (): Promise<number | undefined> => this.#core.counters.increment(name, by, resolved);
+      const load = options?.ifMissing;
+      if (typeof load !== 'function') return add();
+      return incrementOrLoad(this.#reader, keyAsString(key), by, resolved, load, add);
     });
   }
 
@@ -583,9 +607,52 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
    * const users = cache.part<User>('user:', { name: 'users', ttl: '1h' });
    * await users.get(7); // Reads the key 'user:7'.
    */
-  part<T = V>(prefix: string, options?: PartOptions<T>): Cache<T, number> {
+  part<T = V>(prefix: string, options?: PartOptions<T>): Cache<T, number | bigint> {
     const part = this.#part + checkPartPrefix(prefix);
-    return new Cache(this.#core, resolvePartOptions(options, this.#defaults, this.#core.groups), part);
+    const defaults = resolvePartOptions(options, this.#defaults, this.#core.groups);
+    if (options?.enabled !== undefined) this.#core.setEnabled(this.#core.prefix + part, options.enabled);
+    return new Cache(this.#core, defaults, part);
+  }
+
+  /**
+   * Defines one kind of cached value by its prefix, its loader and its options. The result reads, deletes and writes such
+   * values by their IDs, so that no two calls can disagree on a key or a tag.
+   *
+   * @typeParam I The type of the IDs, which is inferred from the loader.
+   * @typeParam T The type of the values, which is inferred from the loader.
+   * @param prefix The prefix for the keys. It must end with a separator such as `:`, and not with a letter or a digit.
+   * @param options The loader, the tags, and any options of a part, such as `ttl`, `schema` and `version`.
+   * @returns The definition.
+   * @throws {ClientError} `ARGUMENT` if the prefix is empty or invalid, or `OPTIONS` if an option is invalid.
+   * @example
+   * const users = cache.define('user:', {
+   *   load: (id: number) => db.findUser(id),
+   *   tags: (user) => [`team:${user.teamId}`],
+   *   ttl: '10m',
+   * });
+   */
+  define<I extends Id, T>(
+    prefix: string,
+    options: DefinitionOptions<I, T> & Required<Pick<DefinitionOptions<I, T>, 'load'>>,
+  ): Definition<I, T>;
+  /**
+   * Defines one kind of cached value whose loader takes several IDs. It may leave some of them out, so a read can resolve to
+   * `undefined`. In every other respect, this overload behaves like the first one.
+   *
+   * @param prefix The prefix for the keys.
+   * @param options The loader, the tags, and any options of a part.
+   * @returns The definition.
+   * @example
+   * const users = cache.define('user:', {
+   *   loadMany: async (ids: number[]) => new Map((await db.findUsers(ids)).map((user) => [user.id, user])),
+   * });
+   */
+  define<I extends Id, T>(
+    prefix: string,
+    options: DefinitionOptions<I, T> & Required<Pick<DefinitionOptions<I, T>, 'loadMany'>>,
+  ): Definition<I, T | undefined>;
+  define(prefix: string, options: DefinitionOptions): Definition {
+    return new Definition(this.part(prefix, partOptionsOf(options)), prefix, options);
   }
 
   /**
@@ -661,28 +728,32 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
    *
    * @param load The function whose results are cached.
    * @param options The options for `getOrLoad`, and a `key` function that computes the key from the arguments.
-   * @returns A function that takes the same arguments as `load`, and returns a promise for its result.
+   * @returns A function that takes the same arguments as `load`, and returns a promise for its result. Its method `delete`
+   *   takes them too, and deletes that result as `cache.delete` does.
    * @throws {ClientError} `ARGUMENT` if `load` or `options.key` is not a function, or `OPTIONS` if an option is
    *   invalid.
    * @example
    * const findUser = cache.wrap((id: number) => db.findUser(id), { key: (id) => `user:${id}`, ttl: '10m' });
    * const user = await findUser(7);
+   * await findUser.delete(7);
    */
   wrap<A extends readonly unknown[], T extends V | undefined>(
     load: (...args: A) => T | PromiseLike<T>,
     options: LoadOptions & { readonly key: (...args: A) => string | K },
-  ): (...args: A) => Promise<Read<V, T>> {
+  ): ((...args: A) => Promise<Read<V, T>>) & { delete(...args: A): Promise<boolean> } {
     checkWrapped(load, options);
     const { key, ...request } = options;
-    resolveLoadOptions(request, this.#defaults, this.#core.groups, 'read');
+    const { allowPending } = resolveLoadOptions(request, this.#defaults, this.#core.groups, 'read');
     // An async function would await the read, although its caller may be a loader that only prefetches the value.
-    return (...args) => {
+    const read = (...args: A): Promise<Read<V, T>> => {
       try {
         return this.#reader.getOrLoad(key(...args), () => load(...args), request) as Promise<Read<V, T>>;
       } catch (error) {
         return Promise.reject(error);
       }
     };
+    const remove = async (...args: A): Promise<boolean> => this.delete(key(...args), { allowPending });
+    return Object.assign(read, { delete: (...args: A) => this.#core.reporter.mayGoUnawaited(remove(...args)) });
   }
 
   /**
@@ -726,6 +797,24 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
   /** The prefix that is prepended to every key. For a part, it includes the prefix of its parent. */
   get prefix(): string {
     return this.#prefix;
+  }
+
+  /**
+   * Set this to false to switch the cache off in this process, and to true to switch it on again. On a part, it applies to all
+   * keys with the prefix of the part. It reads as false while the part, or anything that contains it, is switched off.
+   *
+   * While a key is switched off, reads run their loaders within the concurrency limit and store nothing, and `get` misses. Writes,
+   * counters and invalidations still go to the server, so no stale value is left when you switch it on again.
+   *
+   * @example
+   * cache.enabled = false;
+   */
+  get enabled(): boolean {
+    return !this.#core.offSwitch.covers(escapeName(this.#prefix));
+  }
+
+  set enabled(enabled: boolean) {
+    this.#core.setEnabled(this.#prefix, checkEnabled(enabled));
   }
 
   /** True once this cache has been closed. For a part, it is true once its parent has been closed. */

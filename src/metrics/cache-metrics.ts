@@ -399,7 +399,7 @@ export const loadDuration: MetricName = {
   name: 'nuthatch.cache.load.duration',
   kind: 'histogram',
   unit: 's',
-  help: 'Duration of the loads that returned a value, as a histogram',
+  help: 'Duration of the loads that returned a value, as a histogram, by named part',
 };
 
 /** Upper bounds of the histogram, in seconds. */

@@ -2,7 +2,24 @@
 import { durationBounds } from './cache-metrics.js';
 import type { Sample } from './reported-caches.js';
 
+/** The histograms of one cache, by the names of its parts. The cache limits the number of those names. */
 export class LoadDurations {
+  readonly #byPart = new Map<string | undefined, Histogram>([[undefined, new Histogram()]]);
+
+  add(seconds: number, part?: string): void {
+    const histogram = this.#byPart.get(part) ?? new Histogram();
+    this.#byPart.set(part, histogram);
+    histogram.add(seconds);
+  }
+
+  samples(metric: string, cache: string): Sample[] {
+    return [...this.#byPart].flatMap(([part, histogram]) =>
+      histogram.samples(metric, { cache, ...(part !== undefined && { part }) }),
+    );
+  }
+}
+
+class Histogram {
   /** For each bound, and the last for longer loads. */
   readonly #counts: number[] = [...durationBounds.map(() => 0), 0];
   #seconds = 0;
@@ -13,14 +30,13 @@ export class LoadDurations {
     this.#seconds += seconds;
   }
 
-  samples(metric: string, cache: string): Sample[] {
+  samples(metric: string, labels: Sample['labels']): Sample[] {
     let count = 0;
     const buckets = this.#counts.map((added, index) => ({
       metricName: `${metric}_bucket`,
-      labels: { cache, le: `${durationBounds[index] ?? '+Inf'}` },
+      labels: { ...labels, le: `${durationBounds[index] ?? '+Inf'}` },
       value: (count += added),
     }));
-    const labels = { cache };
     return [
       ...buckets,
       { metricName: `${metric}_sum`, labels, value: this.#seconds },

@@ -76,8 +76,9 @@ export function openTelemetryMetrics(options: OpenTelemetryMetricsOptions): void
   if (instruments === undefined) meters.set(meter, (instruments = createInstruments(meter)));
   const { caches, loadSeconds } = instruments;
   if (!caches.add(name, cache)) return;
-  const attributes = attributesOf({ cache: name });
-  cache.on('load', ({ loadMs }) => loadSeconds.record(loadMs / 1000, attributes));
+  cache.on('load', ({ loadMs, part }) =>
+    loadSeconds.record(loadMs / 1000, attributesOf({ cache: name, ...(part !== undefined && { part }) })),
+  );
 }
 
 function createInstruments(meter: OpenTelemetryMeter): Instruments {

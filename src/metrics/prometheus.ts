@@ -114,7 +114,7 @@ function durationsOf(cache: Cache): LoadDurations {
   let known = durations.get(cache);
   if (known === undefined) {
     const created = new LoadDurations();
-    cache.on('load', ({ loadMs }) => created.add(loadMs / 1000));
+    cache.on('load', ({ loadMs, part }) => created.add(loadMs / 1000, part));
     durations.set(cache, (known = created));
   }
   return known;

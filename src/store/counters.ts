@@ -16,6 +16,8 @@ export interface Increment {
   readonly by: number;
   /** For a counter that has no lifetime yet, in ms since the epoch; 0: never. */
   readonly expiry: number;
+  /** If true, no new counter is started. */
+  readonly mustExist?: boolean | undefined;
   /** For a new counter. */
   readonly tags?: readonly Block[] | undefined;
   /** Values with a load time were written by a serializer, and are not decimal digits even if they look so. */
@@ -24,7 +26,7 @@ export interface Increment {
   readonly decoded?: { readonly data: Block; readonly value: number } | undefined;
 }
 
-export type IncrementOutcome = number | 'not an integer' | 'too large';
+export type IncrementOutcome = number | 'missing' | 'not an integer' | 'too large';
 
 /** Returns the sum, which is a safe integer. The key must not hold a collection. The caller reports the change. */
 export function incrementCounter(
@@ -39,6 +41,7 @@ export function incrementCounter(
   const { by, expiry, tags, isEncoded = false } = increment;
   const ref = store.find(db, key, at, length);
   const isNew = ref === 0 || store.isAbsent(ref) || store.isStale(ref);
+  if (isNew && increment.mustExist) return 'missing';
   const isConverted = !isNew && isEncoded && store.loadMs(ref) > 0;
   const count = isNew ? 0 : isConverted ? decodedCount(store, ref, increment) : storedCount(store, ref);
   const sum = count + by;

@@ -7,6 +7,7 @@ import { type EvictionPolicy, evictionPolicies } from '#layers/store';
 import { nameOf } from '#src/client/keys/key-names.js';
 import { succeeds } from '../harness/eventually.js';
 import { awaitedCommand, type Command, command } from './command-base.js';
+import { useDefinition, whileSwitchedOff } from './definition-commands.js';
 import { keepValue, replaceBusyValues, writeDuringHit } from './kept-command.js';
 import * as model from './key-model.js';
 import { KEYS, SHORT_TTL_MS, TAGS } from './options.js';
@@ -41,6 +42,8 @@ export const methodCommands: Readonly<Record<string, fc.Arbitrary<Command>>> = {
   ...readCommands,
   ...writeCommands,
   getOrTicket,
+  define: useDefinition,
+  enabled: whileSwitchedOff,
   on: listen,
   off: listen,
   stats: inspect,
@@ -193,6 +196,8 @@ const weights: Readonly<Record<string, number>> = {
   clear: 4,
   deleteByPrefix: 4,
   wrap: 4,
+  define: 20,
+  enabled: 6,
   has: 6,
 };
 

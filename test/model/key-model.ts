@@ -111,15 +111,19 @@ export function invalidatesTag(kind: 'delete' | 'expire', tag: string): Step {
   };
 }
 
-/** `result` is undefined if it is unknown. `fresh` is the entry of a counter that starts from 0. */
-export function increments(by: number, fresh: Entry, result?: number | 'refused'): Step {
+/** `result` is undefined if it is unknown. `fresh` is the entry of a counter that starts from 0, if one may. */
+export function increments(by: number, fresh: Entry | undefined, result?: number | 'refused'): Step {
   return (state) => {
-    const { entry } = state;
-    const counter = entry === undefined || entry.isStale || entry.value === 'not found' ? fresh : entry;
+    const counter = counterIn(state.entry) ?? fresh;
+    if (counter === undefined) return [];
     if (typeof counter.value !== 'number') return typeof result === 'number' ? [] : [state];
     const value = counter.value + by;
     return result === undefined || result === value ? [{ entry: { ...counter, value }, loads: [] }] : [];
   };
+}
+
+export function counterIn(entry: Entry | undefined): Entry | undefined {
+  return entry?.isStale || entry?.value === 'not found' ? undefined : entry;
 }
 
 /** Returns true unless the key has a fresh value. A short-lived value may be refreshed early. */

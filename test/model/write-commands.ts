@@ -80,16 +80,18 @@ export const writeCommands = {
 
   increment: command(
     'increment',
-    { key, tags, by: fc.constantFrom(1, 2, -1), isShortLived: fc.boolean(), isDelayed: fc.boolean() },
-    async (world, { cache, depth, key, tags, by, isShortLived, isDelayed }) => {
+    { key, tags, by: fc.constantFrom(1, 2, -1), isShortLived: fc.boolean(), isDelayed: fc.boolean(), skips: rarely },
+    async (world, { cache, depth, key, tags, by, isShortLived, isDelayed, skips }) => {
       const view = world.view(cache, depth, [key]);
       const options = {
         tags,
         ...(isShortLived && { ttl: SHORT_TTL_MS }),
         ...(isDelayed && { combineWithin: 2 }),
+        ...(skips && { ifMissing: 'skip' }),
       };
       const increment = () => view.cache.increment(keyIn(view, key), by, options);
       const { call, result, error } = await world.call(view, [key], increment);
+      if (skips && result === undefined && error === undefined) return recordSkipped(world, call, key, isDelayed);
       const entry = world.entryOf(view, 0, {
         kind: 'integer',
         tags,
@@ -98,10 +100,10 @@ export const writeCommands = {
       }) as model.Entry;
       const outcome = isNotAnInteger(error) ? 'refused' : result;
       if (outcome === undefined) assertExcused(call, 'increment', error);
-      const counts = model.increments(by, { ...entry, hasStaleWindow: false }, outcome);
+      const counts = model.increments(by, skips ? undefined : { ...entry, hasStaleWindow: false }, outcome);
       const step =
         outcome === undefined
-          ? model.either(counts, model.unchanged)
+          ? model.either(counts, model.unchanged, skips ? model.invalidates('delete') : model.unchanged)
           : racesWithTags(world, call, key, entry, counts);
       const text = `increment by ${by} with ${JSON.stringify(entry)} returned ${outcome ?? error}`;
       world.record(key, { ...call, orderedAt: call.start, isDelayed, tags: entry.tags, text, step });
@@ -204,6 +206,14 @@ export const writeCommands = {
   }),
 };
 
+/** A skipped increment finds no counter, and then deletes the key. Another cache may write it in between. */
+function recordSkipped(world: World, call: Call, key: string, isDelayed: boolean): void {
+  const finds = model.reads(({ entry }) => model.counterIn(entry) === undefined);
+  const operation = { ...call, orderedAt: call.start, isDelayed };
+  world.record(key, { ...operation, text: 'increment found no counter', step: finds });
+  world.record(key, { ...operation, text: 'increment was skipped', step: model.invalidates('delete') });
+}
+
 export async function set(
   world: World,
   { cache, depth, key, storing }: Caller & { key: string; storing: Storing },
@@ -279,9 +289,8 @@ export async function setMany(
     recordSet(world, view, call, key, value, storing, errorOf(error, keyIn(view, key)));
 }
 
-export async function invalidate(world: World, drawn: Caller & { key: string }, kind: Kind): Promise<void> {
-  const { cache, depth, key } = drawn;
-  const view = world.view(cache, depth, [key]);
+export async function invalidate(world: World, drawn: Caller & { key: string }, kind: Kind, view = world.view(drawn.cache, drawn.depth, [drawn.key])): Promise<void> {
+  const { key } = drawn;
   const { call, result, error } = await world.call(view, [key], () => view.cache[kind](keyIn(view, key)));
   assertExcused(call, kind, error);
   // Redis still has the values whose tags were deleted.

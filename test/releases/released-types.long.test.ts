@@ -42,7 +42,8 @@ const ACCEPTED: readonly (readonly [RegExp, string])[] = [
   [/(interface NearStats \{[^}]*?) *readonly staleHits: number;\n/g, '$1'],
   [/ *(?:readonly )?keptHits: number;\n/g, ''],
   // Only the library creates a cache, so it may get new methods.
-  [/^ *transaction<.*\n/gm, ''],
+  [/^ *(transaction<|define<|[gs]et enabled\().*\n/gm, ''],
+  [/ & \{\s*delete\(\.\.\.args: A\).*\s*\}/g, ''],
   // Only the library creates statistics, so a field may become required.
   [/\breadonly (servedFromMemory|channel)\?:/g, 'readonly $1:'],
   // The type of a read differs only where it was wrong, which is for the parts of a value that have toJSON.

@@ -15,12 +15,10 @@ export type ByKey<T, K = string> = ReadonlyMap<K, T> | Readonly<Record<string, T
  * Copies a {@link ByKey} to a new Map, and converts numeric keys to strings. Returns undefined for anything else, such
  * as an array.
  */
-export function asMap(given: unknown): Map<string, unknown> | undefined {
-  if (types.isMap(given)) {
-    const values = new Map<string, unknown>();
-    for (const [key, value] of given) values.set(batchKeyOf(key), value);
-    return values;
-  }
+export function asMap(given: unknown, keyOf = batchKeyOf): Map<string, unknown> | undefined {
   const isObject = typeof given === 'object' && given !== null && !Array.isArray(given);
-  return isObject ? new Map(Object.entries(given)) : undefined;
+  if (!isObject) return undefined;
+  const values = new Map<string, unknown>();
+  for (const [key, value] of types.isMap(given) ? given : Object.entries(given)) values.set(keyOf(key), value);
+  return values;
 }

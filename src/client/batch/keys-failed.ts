@@ -1,4 +1,5 @@
-import { ClientError, httpStatusOf, recognizeProcessWide, statusCodeOf } from '../../engines/index.js';
+import { ClientError, httpStatusOf, LoadShed, processWideSymbol, recognizeProcessWide, statusCodeOf } from '../../engines/index.js';
+import { throwIfAborted } from '../load/abort-callers.js';
 
 /** The maximum number of keys that the message lists. */
 const MAX_NAMED = 3;
@@ -9,7 +10,8 @@ const MAX_NAMED = 3;
  *
  * Its `code` is `KEYS_FAILED`, and its `cause` is the first error. `retryable` is true if all of the errors are
  * retryable. `mayHaveRun` is true if at least one of the errors has `mayHaveRun` set. If all errors have the same
- * HTTP status, this error has it too, as LOAD_FAILED does.
+ * HTTP status, this error has it too, as LOAD_FAILED does. If all failed keys were shed, this error is a `LoadShed` as well, and
+ * its `code` is `LOAD_SHED`.
  *
  * @example
  * try {
@@ -55,3 +57,36 @@ export class KeysFailed extends ClientError {
 }
 
 recognizeProcessWide({ KeysFailed });
+
+/** An application that checks for overload finds it in a batch too, and one that expects KeysFailed still gets the other values. */
+class KeysShed extends KeysFailed {
+  override readonly code = 'LOAD_SHED';
+  readonly group = (this.cause as LoadShed).group;
+
+  static {
+    Object.defineProperty(KeysShed.prototype, processWideSymbol('LoadShed'), { value: true });
+  }
+}
+
+/** Returns the values of a batch of reads, unless some of its keys have failed. */
+export function valuesOrThrow<T>(
+  errors: ReadonlyMap<string, unknown>,
+  values: T[],
+  signal: AbortSignal | undefined,
+): T[] {
+  if (errors.size === 0) return values;
+  throwIfAborted(signal);
+  const areShed = [...errors.values()].every((error) => error instanceof LoadShed);
+  throw new (areShed ? KeysShed : KeysFailed)(errors, values);
+}
+
+/** Reads each key by itself, and reports their failures as a batch does. */
+export async function valuesOfEach(
+  keys: readonly string[],
+  read: (key: string, at: number) => Promise<unknown>,
+  signal: AbortSignal | undefined,
+): Promise<unknown[]> {
+  const errors = new Map<string, unknown>();
+  const values = keys.map((key, at) => read(key, at).catch((error) => void errors.set(key, error)));
+  return valuesOrThrow(errors, await Promise.all(values), signal);
+}

@@ -29,7 +29,7 @@ import { ClientError, type Engine } from '../../engines/index.js';
  * invalidation. `set`, `delete` and `expire` resolve to a boolean. For `delete` and `expire`, the boolean says whether
  * the key had an entry. A `set` or an increment that is replaced by a later write resolves to true.
  */
-export type WriteKind = 'set' | 'delete' | 'expire' | 'begin' | 'fill' | 'increment' | 'retry' | 'other';
+export type WriteKind = 'set' | 'delete' | 'expire' | 'begin' | 'fill' | 'increment' | 'increment if present' | 'retry' | 'other';
 
 /**
  * If a read is waiting for a write, that write is protected from being replaced. The protection applies only while the
@@ -56,7 +56,7 @@ const MAY_PASS: Partial<Record<WriteKind, readonly WriteKind[]>> = {
   delete: ['fill'],
   expire: [],
   begin: ['fill', 'delete'],
-  fill: ['set', 'delete', 'expire', 'begin', 'increment', 'retry', 'other'],
+  fill: ['set', 'delete', 'expire', 'begin', 'increment', 'increment if present', 'retry', 'other'],
 };
 
 export class Write {
@@ -88,7 +88,7 @@ export class Write {
 /** Adds a write to a queue that is not empty, and returns a promise for the result of the write. */
 export function enqueue(queue: Write[], write: Write): Promise<unknown> {
   const { kind } = write;
-  if (queue.length >= MAX_WRITES && (kind === 'increment' || kind === 'begin'))
+  if (queue.length >= MAX_WRITES && (kind.startsWith('increment') || kind === 'begin'))
     return Promise.reject(tooMany());
   const last = queue[queue.length - 1];
   if (kind === 'expire' && queue.length > 1 && last.kind === 'delete') return last.outcome.then(() => false);

@@ -141,7 +141,7 @@ export function isUnacknowledged(error: unknown): boolean {
 /** An invalidation that was not acknowledged is retried, and a `set` that was not acknowledged becomes a delete. */
 function isFollowedByInvalidation(kind: WriteKind, error: unknown): boolean {
   if (['set', 'delete', 'expire', 'retry'].includes(kind)) return isUnacknowledged(error);
-  return kind !== 'increment' && isUnanswered(error);
+  return !kind.startsWith('increment') && isUnanswered(error);
 }
 
 function notSent(cause: ClientError): ClientError {

@@ -14,13 +14,13 @@ const TO_ESCAPE = /\0tag(?=[:~])/g;
 
 const ENDS_IN_WORD = /[\p{L}\p{M}\p{N}]$/u;
 
-/** A key as the application passes it. A number stands for its decimal digits. */
-export type Key = string | number;
+/** A key as the application passes it. A number or a bigint stands for its decimal digits. */
+export type Key = string | number | bigint;
 
 /**
  * Returns the name of a key on the server.
  *
- * @throws {ClientError} With the code ARGUMENT, if the key is neither a well-formed string nor a safe integer.
+ * @throws {ClientError} With the code ARGUMENT, if the key is not a well-formed string, a safe integer or a bigint.
  */
 export function nameOf(prefix: string, given: Key): string {
   const key = keyAsString(given);
@@ -47,13 +47,17 @@ export function checkedNameOf(name: string, key: string): string {
  */
 export function keyAsString(key: Key): string {
   if (typeof key === 'string') return key;
-  if (Number.isSafeInteger(key)) return String(key);
+  if (isInteger(key)) return String(key);
   throw invalidKey(key, 'key');
 }
 
 /** Like `keyAsString`, but returns an invalid key unchanged, so that a batch fails only for that key. */
 export function batchKeyOf(key: unknown): string {
-  return Number.isSafeInteger(key) ? String(key) : (key as string);
+  return isInteger(key) ? String(key) : (key as string);
+}
+
+function isInteger(key: unknown): boolean {
+  return Number.isSafeInteger(key) || typeof key === 'bigint';
 }
 
 /**

@@ -4,7 +4,7 @@
  * promise, one set of options and one async context.
  */
 
-import { KeysFailed } from '../batch/keys-failed.js';
+import { valuesOrThrow } from '../batch/keys-failed.js';
 import { checkedNameOf, keyAsString, uncheckedNameOf } from '../keys/key-names.js';
 import type { LocalValues } from '../near/local-values.js';
 import type { Outcome } from '../observe/outcomes.js';
@@ -75,9 +75,7 @@ export async function getOrLoadMany(
   }
   // The near cache returns its values as promises.
   const values = near === undefined ? results.values : await Promise.all(results.values);
-  if (results.errors.size === 0) return values;
-  throwIfAborted(signal);
-  throw new KeysFailed(results.errors, values);
+  return valuesOrThrow(results.errors, values, signal);
 }
 
 /** Returns true if one of the keys has missed the near cache because it is due for a refresh, and tells the batch so. */

@@ -51,7 +51,7 @@ export interface LoadManyContext<T = unknown> extends Omit<LoadContext<T>, 'key'
    * @returns The context of that key.
    * @throws {ClientError} `ARGUMENT` if the loader was not asked for this key.
    */
-  for(key: string | number): LoadContext<T>;
+  for(key: string | number | bigint): LoadContext<T>;
 }
 
 /**
@@ -60,7 +60,7 @@ export interface LoadManyContext<T = unknown> extends Omit<LoadContext<T>, 'key'
  * @typeParam T The type of the values.
  * @typeParam S The type of the stale values. It is a separate parameter so that `T` is inferred from the result alone.
  * @typeParam K The type of the keys.
- * @param keys The keys to load, as strings or numbers just as you passed them. There are at most 1,000 per call.
+ * @param keys The keys to load, as strings, numbers or bigints, just as you passed them. There are at most 1,000 per call.
  * @param context Lets the loader set the lifetime and the tags of the values.
  * @returns A `Map` or an object that maps keys to values, in any order. A key that is missing from the result counts as
  *   not found. If the value of a key is an `Error`, only that key fails.
@@ -70,7 +70,7 @@ export interface LoadManyContext<T = unknown> extends Omit<LoadContext<T>, 'key'
  *   return new Map(rows.map((row) => [String(row.id), row]));
  * };
  */
-export type LoaderOfMany<T, S = T, K extends string | number = string> = (
+export type LoaderOfMany<T, S = T, K extends string | number | bigint = string> = (
   keys: readonly K[],
   context: LoadManyContext<S>,
 ) =>
@@ -92,10 +92,11 @@ export class LoadBatch {
   #foreground: LoaderCall[] = [];
   #background: LoaderCall[] = [];
 
-  /** @param keys The keys of the call. Those that are numbers reach the loader as numbers. */
+  /** @param keys The keys of the call. Numbers and bigints reach the loader with their types. */
   constructor(loader: LoaderOfMany<unknown, unknown, Key>, keys: readonly Key[]) {
-    const numbers = new Set(keys.filter((key) => typeof key === 'number').map(String));
-    const asPassed = (key: string): Key => (numbers.has(key) ? Number(key) : key);
+    const numbers = new Map<string, Key>();
+    for (const key of keys) if (typeof key !== 'string') numbers.set(batchKeyOf(key), key);
+    const asPassed = (key: string): Key => numbers.get(key) ?? key;
     this.#loader = numbers.size === 0 ? loader : (missing, context) => loader(missing.map(asPassed), context);
   }
 
@@ -188,22 +189,34 @@ export class LoaderCall {
    */
   readonly loader = async (context: LoadContext): Promise<unknown> => {
     this.#contexts.set(context.key, context);
-    this.#result ??= endOfTick.then(() => this.#load());
-    const value = (await this.#result).get(context.key);
-    if (value instanceof Error || types.isNativeError(value)) throw value;
-    return value;
+    this.#result ??= endOfTick.then(() => callLoader(this.#loader, this.#contexts));
+    return valueIn(await this.#result, context.key);
   };
+}
 
-  async #load(): Promise<ReadonlyMap<unknown, unknown>> {
-    const keys = [...this.#contexts.keys()];
-    const context = new ManyContext(this.#contexts);
-    try {
-      const result = await this.#loader(keys, context);
-      return result === undefined && context.isNothingFound ? new Map() : checked(result, keys);
-    } finally {
-      context.applyPushedTags();
-    }
+/** Runs the loader of a batch for the one key of an ordinary load. */
+export async function loadAlone(loader: BatchLoader, context: LoadContext): Promise<unknown> {
+  return valueIn(await callLoader(loader, new Map([[context.key, context]])), context.key);
+}
+
+async function callLoader(
+  loader: BatchLoader,
+  contexts: ReadonlyMap<string, LoadContext>,
+): Promise<ReadonlyMap<unknown, unknown>> {
+  const keys = [...contexts.keys()];
+  const context = new ManyContext(contexts);
+  try {
+    const result = await loader(keys, context);
+    return result === undefined && context.isNothingFound ? new Map() : checked(result, keys);
+  } finally {
+    context.applyPushedTags();
   }
+}
+
+function valueIn(values: ReadonlyMap<unknown, unknown>, key: string): unknown {
+  const value = values.get(key);
+  if (value instanceof Error || types.isNativeError(value)) throw value;
+  return value;
 }
 
 class ManyContext implements LoadManyContext {

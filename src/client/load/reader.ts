@@ -121,7 +121,7 @@ export class Reader {
     this.#part = part;
     this.#defaults = defaults;
     this.#schema = schema;
-    this.#count = partName === undefined ? undefined : core.parts.listenerFor(partName);
+    this.#count = partName === undefined ? undefined : core.reporter.parts.listenerFor(partName);
     this.#adapt = adaptation?.adaptLoad;
   }
 

@@ -3,7 +3,7 @@
  * changes, and nobody else may. `get` has no other source, so it misses only what the transaction has invalidated.
  */
 import { ClientError } from '../../engines/index.js';
-import { KeysFailed } from '../batch/keys-failed.js';
+import { valuesOfEach } from '../batch/keys-failed.js';
 import type { CacheCore } from '../cache-core.js';
 import { nameOf } from '../keys/key-names.js';
 import { currentTransaction, type Transaction } from '../transactions/open-transaction.js';
@@ -61,15 +61,8 @@ export class TransactionReads {
   }
 
   /** The loads begin in one tick, so they share the calls of their loader. */
-  async loadMany(prefix: string, keys: readonly string[], request: LoadRequest): Promise<unknown[]> {
-    const errors = new Map<string, unknown>();
-    const loadOne = async (key: string): Promise<unknown> => this.load(nameOf(prefix, key), request);
-    const values = await Promise.all(
-      keys.map((key) => loadOne(key).catch((error) => void errors.set(key, error))),
-    );
-    if (errors.size === 0) return values;
-    throwIfAborted(request.signal);
-    throw new KeysFailed(errors, values);
+  loadMany(prefix: string, keys: readonly string[], request: LoadRequest): Promise<unknown[]> {
+    return valuesOfEach(keys, async (key) => this.load(nameOf(prefix, key), request), request.signal);
   }
 
   /** Returns a miss whose ticket stores nothing, even after the transaction. */

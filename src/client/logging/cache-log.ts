@@ -4,8 +4,10 @@
  *
  * It must not listen to `invalidate`, because that would open a connection to each server and subscribe to every change.
  */
-import { ClientError, clientErrors, hostTime, isTemporary, ReplyFailure } from '../../engines/index.js';
+import { ClientError, hostTime, isTemporary, ReplyFailure } from '../../engines/index.js';
 import type { Events } from '../observe/events.js';
+import { sentenceOf } from '../values/stored-value.js';
+import { ValueProblem } from '../values/unstorable.js';
 import type { CacheLogger } from './cache-logger.js';
 import { LimitedLog, type LogLevel, shortened } from './limited-log.js';
 import { logWarnings } from './log-warnings.js';
@@ -117,8 +119,7 @@ function kindOf(error: unknown): string {
 
 /** Returns the message of an error, without the parts that are known to quote values or passwords. */
 function reasonOf(error: unknown): string {
-  // The errors of serializers, such as those of JSON.parse, quote the value.
-  if (error instanceof ClientError && error.code === 'VALUE') return clientErrors.VALUE.meaning;
+  if (error instanceof ClientError && error.code === 'VALUE') return withoutValue(error);
   // An error from another realm is not an instance of Error, and a loader can throw anything.
   const { message } = Object(error);
   if (typeof message !== 'string') return `The error is of type ${typeof error}, and has no message.`;
@@ -126,6 +127,13 @@ function reasonOf(error: unknown): string {
   return message
     .replace(/(, with args beginning with|\nparams):.*/s, '')
     .replace(/(:\/\/[^\s:/@]{0,256}:)\S{1,2048}@/g, '$1***@');
+}
+
+/** The errors of serializers, such as those of JSON.parse, quote the value. */
+function withoutValue({ message, cause }: ClientError): string {
+  if (cause === undefined || cause instanceof ValueProblem) return message;
+  const [summary] = message.split(sentenceOf(cause));
+  return `${summary}Its error may quote the value, so only the cacheError event has it.`;
 }
 
 function quoted(key: string): string {

@@ -25,8 +25,9 @@ export interface CacheEvents {
     /** The reason for the failure. */
     readonly error: Error;
   };
-  /** Emitted when a loader has returned a value. `loadMs` is how long the loader took, in milliseconds. */
-  load: { readonly key: string; readonly loadMs: number };
+  /** Emitted when a loader has returned a value. `loadMs` is how long the loader took, in milliseconds. `part` is
+   * the `name` of the part or the definition, if it has one. */
+  load: { readonly key: string; readonly loadMs: number; readonly part?: string };
   /** Emitted when a loader fails. `background` is true if it was refreshing a value, so that no caller gets the error. */
   loadError: { readonly key: string; readonly error: unknown; readonly background: boolean };
   /** Emitted when a loader group is overloaded and rejects a load with `LOAD_SHED`. */

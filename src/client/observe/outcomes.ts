@@ -52,6 +52,11 @@ export class PartCounts {
     };
   }
 
+  /** Returns the name under which a part is counted. */
+  labelOf(name: string | undefined): string | undefined {
+    return name === undefined || this.#counts.has(name) ? name : OTHER_PARTS;
+  }
+
   stats(): Record<string, Record<Outcome, number>> {
     return Object.fromEntries([...this.#counts].map(([name, counts]) => [name, { ...counts }]));
   }

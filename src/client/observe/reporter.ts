@@ -8,6 +8,7 @@ import { ClientError, ReplyFailure, type TimeSource, warnOnce, watchPromise } fr
 import { keyOf } from '../keys/key-names.js';
 import { Events } from './events.js';
 import { KeyFailures } from './key-failures.js';
+import { PartCounts } from './outcomes.js';
 import { SlowServerWarning } from './slow-server.js';
 import { CacheCounts } from './stats.js';
 
@@ -21,6 +22,7 @@ const FAILOVER_REPLIES: ReadonlySet<string> = new Set(['ASK', 'CUTOFF', 'MOVED',
 export class Reporter {
   readonly events = new Events();
   readonly counts = new CacheCounts();
+  readonly parts = new PartCounts();
   readonly keyFailures = new KeyFailures();
   readonly slowServer: SlowServerWarning;
   /** The `prefix` option of the cache. Events and messages show keys without it. */

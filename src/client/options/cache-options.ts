@@ -63,6 +63,8 @@ export interface CacheBehavior extends LoadOptions {
    * a separator such as `:`, and not with a letter or a digit. It must not contain `'\0tag'`. Default: `''`.
    */
   readonly prefix?: string;
+  /** With `false`, the cache starts switched off, so that reads run their loaders. See `cache.enabled`. Default: `true`. */
+  readonly enabled?: boolean | undefined;
   /**
    * Selects which values are also kept in the memory of this process, in the near cache.
    *
@@ -119,6 +121,7 @@ export interface CacheBehavior extends LoadOptions {
 export interface ResolvedBehavior {
   readonly load: ResolvedLoadOptions;
   readonly prefix: string;
+  readonly isEnabled: boolean;
   readonly near: NearOptions | undefined;
   readonly deadlineMs: number;
   readonly invalidationDeadlineMs: number;
@@ -154,6 +157,7 @@ const MAX_WINDOW_BYTES = 2 * 1024 * 1024;
 
 const behaviorNames: readonly (keyof CacheBehavior)[] = [
   'prefix',
+  'enabled',
   'near',
   'deadline',
   'invalidationDeadline',
@@ -200,9 +204,10 @@ export function resolveBehavior(
 ): ResolvedBehavior {
   const ms = (name: string, given: Duration | undefined, fallback: number, min: number, max: number) =>
     given === undefined ? fallback : checkDuration(name, given, min, max, problems);
-  const { prefix = '', serializer = structuredSerializer } = options;
+  const { prefix = '', enabled = true, serializer = structuredSerializer } = options;
   const prefixProblem = problemOfPrefix(prefix);
   if (prefixProblem !== undefined) problems.push(prefixProblem);
+  if (typeof enabled !== 'boolean') problems.push(`enabled must be a boolean, but is ${shown(enabled)}.`);
   checkSerializer(serializer, problems);
   const groups = resolveGroups(options.groups ?? {}, problems);
   const load = checkLoadOptions(options, loadDefaults, problems);
@@ -210,6 +215,7 @@ export function resolveBehavior(
   return {
     load,
     prefix,
+    isEnabled: enabled,
     near: resolveNear(options.near, serializer, problems),
     deadlineMs: ms('deadline', options.deadline, behaviorDefaults.deadlineMs, 1, MAX_TIMER_MS),
     invalidationDeadlineMs: ms(

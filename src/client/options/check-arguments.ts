@@ -67,6 +67,11 @@ export function checkHasNoTtl(method: string, rest: readonly unknown[]): void {
   );
 }
 
+/** The string 'false' from an environment variable would otherwise leave the cache switched on. */
+export function checkEnabled(enabled: boolean): boolean {
+  return typeof enabled === 'boolean' ? enabled : throwInvalid(`enabled must be a boolean, but is ${shown(enabled)}.`);
+}
+
 export function checkIncrement(by: number): void {
   if (!Number.isSafeInteger(by)) throwInvalid(`The increment must be a safe integer, but is ${shown(by)}.`);
 }

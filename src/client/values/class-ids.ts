@@ -13,6 +13,7 @@
  *
  * Registered classes and the entities of TypeORM have the same ID in all processes, and need not be learned.
  */
+import { ValueProblem } from './unstorable.js';
 import { createHash, randomBytes } from 'node:crypto';
 import { ClientError, processWide, shown } from '../../engines/index.js';
 import { classIdsIn } from './marks.js';
@@ -52,7 +53,7 @@ const known = processWide('classes', () => {
 });
 
 /** Thrown for stored data with an instance that this process cannot restore yet. */
-export class UnknownClass extends TypeError {
+export class UnknownClass extends ValueProblem {
   /** All IDs in that data. */
   ids: readonly string[] = [];
 

@@ -4,6 +4,7 @@
  */
 import { isThenable } from '../../engines/index.js';
 import { checksValues, versionOf } from './part-versions.js';
+import { ValueProblem } from './unstorable.js';
 
 /**
  * A schema from any library that implements [Standard Schema](https://standardschema.dev), such as Zod, Valibot or
@@ -50,12 +51,12 @@ export function mismatchOf(schema: Schema, value: unknown): Error | undefined {
     if (isThenable(result)) {
       result.then(undefined, () => {});
       // Zod also returns a promise if a synchronous refinement or transformation throws.
-      return new Error('It returned a promise. A schema must be synchronous, and must not throw.');
+      return new ValueProblem('It returned a promise. A schema must be synchronous, and must not throw.');
     }
     const { issues } = result;
-    return issues ? Object.assign(new Error(describe(issues[0])), { issues }) : undefined;
+    return issues ? Object.assign(new ValueProblem(describe(issues[0])), { issues }) : undefined;
   } catch (error) {
-    return new Error('It threw an error.', { cause: error });
+    return new ValueProblem('It threw an error.', { cause: error });
   }
 }
 

@@ -13,6 +13,7 @@
  * A value that the schema of a part rejects is treated as missing too, whoever stored it.
  */
 
+import { ValueProblem } from './unstorable.js';
 import { type BoundedMap, isUint8Array } from '../../base/index.js';
 import {
   type Answer,
@@ -390,13 +391,13 @@ function roundTrip(
   version?: string,
 ): { readonly data: string | Uint8Array; readonly stored: Stored } {
   try {
-    if (isThenable(value)) throw new TypeError('The value is a promise. Is an await missing?');
+    if (isThenable(value)) throw new ValueProblem('The value is a promise. Is an await missing?');
     // "Not found" is stored as null, which is what other programs see when they read the key.
     const given = isAbsent ? null : value;
     const written = serializer === structuredSerializer ? writeStructured(given) : undefined;
     let data = written?.text ?? serializer.encode(given);
     if (typeof data !== 'string' && !isUint8Array(data))
-      throw new TypeError('Its encode method must return a string or a Uint8Array.');
+      throw new ValueProblem('Its encode method must return a string or a Uint8Array.');
     // Clone the bytes, because the serializer or the application may reuse them before they have been sent.
     data = withVersion(ownData(data), isAbsent ? undefined : version);
     return {

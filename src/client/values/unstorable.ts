@@ -1,5 +1,8 @@
 import { formatPath } from './value-path.js';
 
+/** Says what is wrong with a value and where, but never quotes the value, so that it can be logged. */
+export class ValueProblem extends TypeError {}
+
 /** Thrown for a part of a value that could not be restored. Each enclosing array or object adds its step to `path`. */
 export class Unstorable extends Error {
   readonly path: (string | number)[] = [];
@@ -13,7 +16,7 @@ export class Unstorable extends Error {
 
   toTypeError(): TypeError {
     const part = this.path.length === 0 ? 'The value' : `The value at the path ${formatPath(this.path)}`;
-    return new TypeError(`${part} is ${this.message}, which cannot be stored. ${this.#remedy}`);
+    return new ValueProblem(`${part} is ${this.message}, which cannot be stored. ${this.#remedy}`);
   }
 }
 

@@ -37,6 +37,9 @@ const MAX_COMBINED = 10_000;
  */
 const MAX_CONVERSIONS = 8;
 
+/** It is undefined if the counter is missing, and the call does not start one. */
+type Sum = number | undefined;
+
 interface CountersOptions {
   readonly dispatcher: Dispatcher;
   readonly invalidator: Invalidator;
@@ -48,7 +51,7 @@ interface CountersOptions {
 interface Batch {
   readonly calls: {
     readonly by: number;
-    readonly resolve: (sum: number) => void;
+    readonly resolve: (sum: Sum) => void;
     readonly reject: (error: unknown) => void;
   }[];
   sum: number;
@@ -69,7 +72,7 @@ export class Counters implements WaitingIncrements {
     this.#options = options;
   }
 
-  increment(name: string, by: number, options: ResolvedIncrement): Promise<number> {
+  increment(name: string, by: number, options: ResolvedIncrement): Promise<Sum> {
     const { codec, dispatcher, time } = this.#options;
     outerLoadOf()?.recordWrite(codec.prefix, name, options.tags);
     dispatcher.sendBatchedWrites(name);
@@ -79,7 +82,7 @@ export class Counters implements WaitingIncrements {
     const joined = this.#batches.get(name);
     const batch = joined ?? { calls: [], sum: 0, options, otherTags: undefined, timer: undefined };
     batch.sum += by;
-    const sum = new Promise<number>((resolve, reject) => batch.calls.push({ by, resolve, reject }));
+    const sum = new Promise<Sum>((resolve, reject) => batch.calls.push({ by, resolve, reject }));
     if (joined !== undefined) {
       this.#noteOtherTags(joined, options.tags, sum);
       return sum;
@@ -104,7 +107,7 @@ export class Counters implements WaitingIncrements {
     for (const [name, batch] of this.#batches) if (hasTag(batch, tag)) this.sendForKey(name);
   }
 
-  #noteOtherTags(batch: Batch, tags: readonly string[], counted: Promise<number>): void {
+  #noteOtherTags(batch: Batch, tags: readonly string[], counted: Promise<Sum>): void {
     for (const tag of tags) {
       if (hasTag(batch, tag)) continue;
       (batch.otherTags ??= new Set()).add(tag);
@@ -118,21 +121,22 @@ export class Counters implements WaitingIncrements {
     const close = (): void => {
       if (this.#batches.get(name) === batch) this.#batches.delete(name);
     };
-    const send = (): Promise<number> => {
+    const send = (): Promise<Sum> => {
       close();
-      const count = (): Promise<number> => this.#send(name, batch, tags);
+      const count = (): Promise<Sum> => this.#send(name, batch, tags);
       const retry = (dependents: readonly string[]) => this.#retryDelete(name, dependents);
       return dispatcher.marks.write(name, 'delete', dispatcher.deadlineMs, count, retry);
     };
     batch.timer?.cancel();
     batch.timer = undefined;
-    dispatcher.change<number | true>(name, { kind: 'increment', send, tags, isLate: true }).then(
+    const kind = batch.options.ifMissing === 'start' ? 'increment' : 'increment if present';
+    dispatcher.change<Sum | true>(name, { kind, send, tags, isLate: true }).then(
       (last) => {
         close();
         // `last` is `true` if the increment was never sent. This happens if the increment was queued behind a delete,
         // and a later write replaced the increment.
-        let sum = last === true ? 0 : last - batch.sum;
-        for (const { by, resolve } of batch.calls) resolve((sum += by));
+        let sum = last === true ? 0 : (last ?? 0) - batch.sum;
+        for (const { by, resolve } of batch.calls) resolve(last === undefined ? undefined : (sum += by));
       },
       (error) => {
         close();
@@ -156,18 +160,22 @@ export class Counters implements WaitingIncrements {
     );
   }
 
-  async #send(name: string, { sum, options }: Batch, tags: CounterOptions['tags']): Promise<number> {
+  async #send(name: string, { sum, options }: Batch, tags: CounterOptions['tags']): Promise<Sum> {
     const { codec, dispatcher } = this.#options;
     const { deadlineMs } = dispatcher;
     const isEncoded = !isBuiltIn(codec.serializer);
     let decoded: CounterOptions['decoded'];
     for (let conversions = 0; ; conversions++) {
       try {
-        return await dispatcher.engine.increment(name, sum, options.ttlMs, deadlineMs, {
+        const last = await dispatcher.engine.increment(name, sum, options.ttlMs, deadlineMs, {
           tags,
           isEncoded,
           decoded,
+          mustExist: options.ifMissing !== 'start',
         });
+        // A load in progress may have read its count before the write that this call reports.
+        if (last === undefined && options.ifMissing === 'skip') await dispatcher.engine.remove(name, deadlineMs);
+        return last;
       } catch (error) {
         if (!isEncoded || !isNotAnInteger(error) || conversions === MAX_CONVERSIONS) throw error;
         const answer = await dispatcher.engine.read(name, 'look', deadlineMs, returnUncounted);
@@ -187,8 +195,9 @@ function hasTag({ options, otherTags }: Batch, tag: string): boolean {
 function mayJoin(
   { calls, sum, options, timer }: Batch,
   by: number,
-  { combineMs }: ResolvedIncrement,
+  { combineMs, ifMissing }: ResolvedIncrement,
 ): boolean {
+  if (ifMissing !== options.ifMissing) return false;
   // A call must not wait for longer than its own `combineWithin`.
   const isSoonEnough = timer === undefined || combineMs >= options.combineMs;
   return isSoonEnough && calls.length < MAX_COMBINED && Number.isSafeInteger(sum + by);

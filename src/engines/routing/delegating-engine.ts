@@ -118,7 +118,7 @@ export abstract class DelegatingEngine implements Engine {
     ttlMs: number,
     deadlineMs: number,
     options?: CounterOptions,
-  ): Promise<number> {
+  ): Promise<number | undefined> {
     return this.delegate(key, deadlineMs, (engine, ms) => engine.increment(key, by, ttlMs, ms, options));
   }
 }

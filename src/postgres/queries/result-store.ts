@@ -86,7 +86,7 @@ export class ResultStore implements ValueKeeper {
 
   /** Returns a result from the memory, if this process may serve it. */
   recall(name: string, nowMs: number): KeptResult | undefined {
-    return this.mayRecall(nowMs) ? this.memory.get(name, nowMs) : undefined;
+    return this.mayRecall(nowMs) && this.cache.enabled ? this.memory.get(name, nowMs) : undefined;
   }
 
   /** Reads a result from the cache, and keeps it in memory. It never rejects. */

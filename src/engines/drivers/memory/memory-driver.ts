@@ -254,18 +254,20 @@ export class MemoryDriver implements Engine {
     ttlMs: number,
     _deadlineMs?: number,
     options: CounterOptions = {},
-  ): Promise<number> {
+  ): Promise<number | undefined> {
     return this.#runOn(key, (block, length) => {
       const { leases, store } = this.#memory;
-      const { tags, isEncoded, decoded } = options;
+      const { tags, isEncoded, decoded, mustExist } = options;
       const wasThere = store.find(DB, block, 0, length) !== 0;
       const sum = incrementCounter(store, leases, DB, block, 0, length, {
         by,
         expiry: store.now + Math.max(1, Math.round(ttlMs)),
         tags: tags?.map(keyBlock),
         isEncoded,
+        mustExist,
         decoded: decoded && { data: new Block(Buffer.from(decoded.data)), value: decoded.value },
       });
+      if (sum === 'missing') return undefined;
       if (sum === 'not an integer') throw new ReplyFailure('LEASE.INCR', NOT_AN_INTEGER, 'ERR');
       if (sum === 'too large') throw tooLarge(key, String(by).length);
       this.#memory.changed(this.#client, key, block, wasThere);

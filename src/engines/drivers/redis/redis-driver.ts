@@ -538,8 +538,8 @@ export class RedisDriver implements Engine {
     ttlMs: number,
     deadlineMs: number,
     options: CounterOptions = {},
-  ): Promise<number> {
-    const { tags = [], isEncoded = false, decoded } = options;
+  ): Promise<number | undefined> {
+    const { tags = [], isEncoded = false, decoded, mustExist = false } = options;
     const { time } = this.#parts;
     const endMs = time.now() + deadlineMs;
     const lifeMs = wholeMs(Math.max(1, ttlMs));
@@ -554,9 +554,10 @@ export class RedisDriver implements Engine {
     try {
       // The counter usually exists already, so the first attempt skips the round trip that fetches the states of its
       // tags.
-      return await add(tags.length === 0 ? '' : UNOPENED_TAGS);
+      return await add(tags.length === 0 && !mustExist ? '' : UNOPENED_TAGS);
     } catch (error) {
       if (!(error instanceof ReplyFailure) || error.replyCode !== UNOPENED_TAGS) throw error;
+      if (mustExist) return undefined;
       return add((await this.tags.open(tags, lifeMs, endMs)).header);
     }
   }

@@ -10,7 +10,7 @@ import { tagArguments } from './tags.js';
 import { changed, isCollection, locateKey, notify, refuse } from './values.js';
 
 export const counterHandlers = {
-  /** LEASE.INCR key increment [PX ms] [ENCODED] [DECODED value integer] [TAGS count tag [tag ...]] */
+  /** LEASE.INCR key increment [XX] [PX ms] [ENCODED] [DECODED value integer] [TAGS count tag [tag ...]] */
   'lease.incr'(session, request) {
     const increment = parseIncrement(session, request);
     if (increment === undefined) return;
@@ -20,6 +20,7 @@ export const counterHandlers = {
     const ref = locateKey(session, request, 1);
     if (isCollection(session, ref)) return out.error(errors.wrongType);
     const sum = incrementCounter(node.store, node.leases.table, db, block, starts[1], lengths[1], increment);
+    if (sum === 'missing') return out.null();
     if (sum === 'not an integer') return out.error(errors.notInteger);
     if (sum === 'too large') return refuse(session, request, 1);
     changed(session, request, 1);
@@ -35,11 +36,13 @@ function parseIncrement(session: CommandSession, request: Request): Increment | 
   if (by === undefined) return fail(session, errors.notInteger);
   let expiry = 0;
   let isEncoded = false;
+  let mustExist = false;
   let decoded: Increment['decoded'];
   let tags: Block[] | undefined;
   for (let i = 3; i < request.count; i++) {
     const left = request.count - i - 1;
     if (request.is(i, 'ENCODED')) isEncoded = true;
+    else if (request.is(i, 'XX')) mustExist = true;
     else if (request.is(i, 'PX') && left >= 1) {
       const ms = msArgument(session, request, ++i, 1, MAX_MS);
       if (ms === undefined) return undefined;
@@ -58,5 +61,5 @@ function parseIncrement(session: CommandSession, request: Request): Increment | 
       i += count;
     } else return fail(session, errors.syntax);
   }
-  return { by, expiry, tags, isEncoded, decoded };
+  return { by, expiry, tags, isEncoded, decoded, mustExist };
 }
