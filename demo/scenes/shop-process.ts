@@ -91,6 +91,11 @@ export class ShopProcess {
   }
 }
 
+interface Caching {
+  readonly ttl: string;
+  tags?(value: unknown): string[];
+}
+
 /** What shops do without a caching library. When Redis fails, they work on without it. */
 function openGetThenSet({ cacheUrls }: ShopSettings): Cache {
   const nodes = cacheUrls.map((url) => ({ host: new URL(url).hostname, port: Number(new URL(url).port) }));
@@ -99,22 +104,24 @@ function openGetThenSet({ cacheUrls }: ShopSettings): Cache {
   redis.on('error', nothing);
   const stats = { nearHits: 0, hits: 0, staleHits: 0, misses: 0, around: 0, hot: [] };
   const remove = (key: string): Promise<unknown> => redis.del(key).catch(nothing);
+  const getOrLoad = async (key: string, load: (context: object) => unknown, { ttl, tags }: Caching) => {
+    const cached = await redis.get(key).catch(() => null);
+    stats[cached === null ? 'misses' : 'hits']++;
+    if (cached !== null) return JSON.parse(cached);
+    const value = await load({ notFound: nothing });
+    if (value === undefined) return value;
+    redis.set(key, JSON.stringify(value), 'PX', milliseconds(ttl)).catch(nothing);
+    for (const tag of tags?.(value) ?? []) redis.sadd(tag, key).catch(nothing);
+    return value;
+  };
   // The methods that the shop calls.
   return {
-    async getOrLoad(key: string, load: (context: object) => unknown, { ttl }: { ttl: string }) {
-      const cached = await redis.get(key).catch(() => null);
-      stats[cached === null ? 'misses' : 'hits']++;
-      if (cached !== null) return JSON.parse(cached);
-      const value = await load({ notFound: nothing });
-      if (value !== undefined) redis.set(key, JSON.stringify(value), 'PX', milliseconds(ttl)).catch(nothing);
-      return value;
-    },
-    delete: remove,
-    async writeThrough(key: string, write: () => unknown) {
-      const value = await write();
-      await remove(key);
-      return value;
-    },
+    getOrLoad,
+    define: (prefix: string, options: Caching & { load(id: unknown, context: object): unknown }) => ({
+      get: (id: string) => getOrLoad(prefix + id, (context) => options.load(id, context), options),
+      delete: (id: string) => remove(prefix + id),
+    }),
+    deleteByTag: async (tag: string) => Promise.all((await redis.smembers(tag).catch(() => [])).map(remove)),
     stats: () => stats,
     on: () => nothing,
     close: () => redis.disconnect(),

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { colornames } from 'color-name-list/bestof';
 import { createCache } from 'nuthatch';
-import { Catalog } from './catalog.mjs';
+import { createCatalog } from './catalog.mjs';
 import { Comparisons } from './comparisons.mjs';
 import { openDatabase } from './database.mjs';
 import { Failovers } from './failovers.mjs';
@@ -29,7 +29,7 @@ export async function startApp(settings, say, open = openCache) {
   const cache = open(settings);
   const stopTelling = tellOfCache(cache, say);
   const queries = new Queries(database);
-  const catalog = new Catalog(cache, queries);
+  const catalog = createCatalog(cache, queries);
   const comparisons = new Comparisons(settings.cacheUrls, database);
   /** @type {Awaited<ReturnType<typeof startShop>> | undefined} */
   let shop;
@@ -64,6 +64,7 @@ export async function startApp(settings, say, open = openCache) {
   }
   if (settings.load > 0) {
     load = startLoad({ url: shop.url, rate: settings.load, colors: colornames });
+    shop.stalePrices.onSeen = load.countStale;
     failovers = new Failovers(load);
   }
   return { url: shop.url, figures, failovers, stop };
@@ -82,8 +83,6 @@ function openCache(settings) {
     // The data of PGlite ends with this process, so its cached copies need names of their own.
     prefix:
       settings.databaseUrl === undefined ? `paint-shop-${randomBytes(3).toString('hex')}:` : 'paint-shop:',
-    // A product that becomes famous is kept in this process too. The server reports changes.
-    near: 'hot',
     // If the database fails, prices of the last hour are shown.
     staleIfError: '1h',
   });

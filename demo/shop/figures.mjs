@@ -70,8 +70,8 @@ export function figuresOf({
             failed: load.failed,
             problem: load.problem,
           },
-    /** The load changes prices, and checks that no later view shows the old one. */
-    prices: { changed: shop?.priceChanges ?? 0, checked: load?.checked ?? 0, oldSeen: load?.oldSeen ?? 0 },
+    /** `checked` counts the changes that the load has read back, and `oldSeen` the stale prices in all answers. */
+    prices: { changed: shop?.priceChanges ?? 0, checked: load?.checked ?? 0, oldSeen: shop?.stalePrices.seen ?? 0 },
     /** What the load has measured since `npm start` last killed a primary. */
     failover: failover ? { ...failover, text: failoverSentence(failover) } : null,
     cache,

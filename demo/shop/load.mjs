@@ -1,6 +1,6 @@
 /**
  * Simulates customers: they view products, a few of them far more often than most, browse and search. Sometimes the price
- * of one of these products changes, and no view that begins after that may show the old one. Now and then one product is
+ * of one of these products changes, and they read it back, so that stale-prices.mjs has something to judge. Now and then one product is
  * famous, and most requests are for that: see fame.mjs.
  *
  * If the shop is slow, requests are skipped and counted, not queued. While the shop warms up, fewer run at a time, and
@@ -30,8 +30,6 @@ const FAMOUS_SHARE = 0.8;
 /** Each category has this many. */
 const PAGES_LOOKED_AT = 4;
 const SEED = 7;
-/** Old prices that would be recognized. */
-const MAX_OLD_PRICES = 10_000;
 
 /**
  * @typedef {object} LoadCounts
@@ -44,7 +42,7 @@ const MAX_OLD_PRICES = 10_000;
  * @property {string} problem the last one
  * @property {{ read: number, change: number }} slowestMs the slowest answer to a GET, and to a change of a price
  * @property {number} checked changes after which the product was viewed
- * @property {number} oldSeen views with a price that had been changed before they began
+ * @property {number} oldSeen the stale prices that the shop has reported
  */
 
 /**
@@ -80,6 +78,7 @@ export function startLoad({ url, rate, colors, seed = SEED }) {
     slowestMs: { read: 0, change: 0 },
     checked: 0,
     oldSeen: 0,
+    countStale: () => count('oldSeen'),
     watch,
     unwatch,
     stop,
@@ -90,8 +89,6 @@ export function startLoad({ url, rate, colors, seed = SEED }) {
   const visits = new Set();
   /** Products whose price is being changed. @type {Set<string>} */
   const changing = new Set();
-  /** When a price ceased to be right, by the path of the product and the price in cents. @type {Map<string, number>} */
-  const oldSinceMs = new Map();
   let inFlight = 0;
   let due = 0;
   let changedMs = 0;
@@ -150,7 +147,7 @@ export function startLoad({ url, rate, colors, seed = SEED }) {
   /** A few of the views of products also change the price. @param {string} path */
   function visit(path) {
     const changes = path.startsWith('/products/') && !changing.has(path) && isChangeDue();
-    const done = (changes ? changePrice(path) : view(path)).finally(() => visits.delete(done));
+    const done = (changes ? changePrice(path) : send('GET', path)).finally(() => visits.delete(done));
     visits.add(done);
   }
 
@@ -165,28 +162,11 @@ export function startLoad({ url, rate, colors, seed = SEED }) {
   async function changePrice(path) {
     changing.add(path);
     changedMs = performance.now();
-    const before = await view(path);
-    const price = 1000 + Math.floor(random() * 5000);
-    // The product may have had this price before, and a view can show it before the change is answered.
-    oldSinceMs.delete(`${path} ${price}`);
-    const changed = await send('POST', `${path}/price`, JSON.stringify({ price: price / 100 }));
-    if (changed !== undefined && before !== undefined && before !== price) {
-      oldSinceMs.set(`${path} ${before}`, performance.now());
-      const [oldest = ''] = oldSinceMs.keys();
-      if (oldSinceMs.size > MAX_OLD_PRICES) oldSinceMs.delete(oldest);
-      if ((await view(path)) !== undefined) count('checked');
-    }
+    await send('GET', path);
+    const price = (1000 + Math.floor(random() * 5000)) / 100;
+    const changed = await send('POST', `${path}/price`, JSON.stringify({ price }));
+    if (changed !== undefined && (await send('GET', path)) !== undefined) count('checked');
     changing.delete(path);
-  }
-
-  /** Returns the price in cents, if there is one. @param {string} path */
-  async function view(path) {
-    const startMs = performance.now();
-    const text = await send('GET', path);
-    if (!path.startsWith('/products/')) return undefined;
-    const price = /"priceCents":(\d+)/.exec(text ?? '')?.[1];
-    if ((oldSinceMs.get(`${path} ${price}`) ?? startMs) < startMs) count('oldSeen');
-    return price === undefined ? undefined : Number(price);
   }
 
   /** The body; undefined if it failed. @param {string} method @param {string} path @param {string} [body] @returns {Promise<string | undefined>} */

@@ -67,61 +67,21 @@ async function loadOn(t, handle) {
   return load;
 }
 
-/** Returns a request handler that calls `answer` with the response and all prices that the product has had. */
-function pricedShop(answer) {
-  const all = new Map();
-  return async (request, response) => {
-    const [path = ''] = /^\/products\/\d+/.exec(request.url ?? '') ?? [];
-    const prices = all.get(path) ?? [1];
-    all.set(path, prices);
-    let body = '';
-    for await (const part of request) body += part;
-    if (body !== '') prices.push(Math.round(JSON.parse(body).price * 100));
-    answer(response, prices);
-  };
-}
-
-const show = (response, priceCents) => response.end(JSON.stringify({ priceCents }));
-
 async function until(isSo) {
   while (!isSo()) await nextTurn();
 }
 
-describe('the prices that the load changes', () => {
-  it('are counted as old if a later view shows the one before', async (t) => {
-    const load = await loadOn(
-      t,
-      pricedShop((response, prices) => show(response, prices[0])),
-    );
-    await until(() => load.checked > 0);
-    assert.ok(load.oldSeen > 0);
-  });
-
-  it('are right in a shop that shows the last one', async (t) => {
-    const load = await loadOn(
-      t,
-      pricedShop((response, prices) => show(response, prices.at(-1))),
-    );
-    await until(() => load.checked > 0);
-    assert.deepEqual([load.oldSeen, load.failed], [0, 0]);
-  });
-});
-
 describe('the measurement of a failover', () => {
   it('counts the failed requests and the stale prices of that failover only', async (t) => {
-    let answer = (response, prices) => show(response, prices[0]);
-    const load = await loadOn(
-      t,
-      pricedShop((...args) => answer(...args)),
-    );
+    let status = 500;
+    const load = await loadOn(t, (_, response) => response.writeHead(status).end());
     const failovers = new Failovers(load, 0);
     failovers.begin(1);
-    await until(() => failovers.latest.oldSeen > 0);
-    answer = (response) => response.writeHead(500).end();
+    load.countStale();
     await until(() => failovers.latest.failed > 0);
-    answer = (response, prices) => show(response, prices.at(-1));
+    status = 200;
     const first = await failovers.end(1);
-    assert.deepEqual([first.failed, first.oldSeen, first.isOver], [load.failed, load.oldSeen, true]);
+    assert.deepEqual([first.failed, first.oldSeen, first.isOver], [load.failed, 1, true]);
     const final = { ...first };
 
     failovers.begin(2);

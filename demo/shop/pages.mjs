@@ -5,8 +5,8 @@ import { escaped, price } from './html.mjs';
 /** @typedef {import('./queries.mjs').Card} Card */
 /** @typedef {{ title: string, body: string, searched?: string }} Page */
 
-/** @param {readonly import('./queries.mjs').Category[]} categories */
-export function startPage(categories) {
+/** @param {readonly import('./queries.mjs').Category[]} categories @param {boolean} hasDashboard */
+export function startPage(categories, hasDashboard) {
   const tiles = categories.map(
     ({ slug, name, products, colors }) =>
       `<a class="tile" href="/categories/${encodeURIComponent(slug)}"><span class="stripes">${colors
@@ -15,11 +15,13 @@ export function startPage(categories) {
   );
   return {
     title: 'Home',
-    body: `${comparisonCards()}
+    body: `<p id="stopped" role="alert" hidden>The shop is not answering, so the numbers on this page are no longer current. Run <code>npm start</code> to start it again.</p>
+${comparisonCards()}
 <section id="live" aria-live="off"><h2>What Nuthatch is doing for this shop</h2>
+<p>Simulated customers are browsing this shop, and changing some prices. You can change one too, on the page of any paint. Every page that shows an old price after that is counted below.${hasDashboard ? ' To kill a cache node, press <kbd>k</kbd> in the terminal, or use the button in the dashboard.' : ''}</p>
 <p id="failover" role="status" hidden></p>
 <div class="bar" role="img" aria-label="where answers come from"><i id="near"></i><i id="node"></i><i id="database"></i></div>
-<p class="legend"><span class="near">near cache (hot products) <b id="near-share"></b></span>
+<p class="legend"><span class="near">near cache (in this process) <b id="near-share"></b></span>
 <span class="node">cache server <b id="node-share"></b></span> <span class="database">database <b id="database-share"></b></span></p>
 <p id="famous" hidden><a></a> is famous: <span></span></p>
 <dl><div><dt>hits since the start</dt><dd id="hits">-</dd></div><div><dt>queries saved</dt><dd id="saved">-</dd></div>
@@ -46,6 +48,7 @@ export function categoryPage({ category, page, pages, products }) {
 
 /** @param {string} prefix @param {readonly Card[]} products */
 export function searchPage(prefix, products) {
+  if (prefix === '') return { title: 'Search', body: '<h2>Search</h2><p>Type the beginning of a name, such as “sun”.</p>' };
   const found = products.length === 0 ? '<p>No paints were found.</p>' : grid(products);
   return {
     title: prefix,
@@ -104,7 +107,8 @@ export function layout({ title, body, searched = '' }, dashboardUrl) {
 <style>${STYLE}</style>
 <header><div><h1><a href="/">Paint shop</a></h1><p>A demo of Nuthatch, a cache for Node.js</p></div>
 <form action="/search"><input name="q" value="${escaped(searched)}" maxlength="40" required
-placeholder="Search by name" aria-label="Search by name"><button>Search</button></form>${dashboard}</header><main>${body}</main></html>
+placeholder="Search by name" aria-label="Search by name"><button>Search</button></form>${dashboard}</header><main>${body}</main>
+<script>addEventListener('pageshow', ({ persisted }) => persisted && location.reload());</script></html>
 `;
 }
 
@@ -120,7 +124,8 @@ input,button{font:inherit;padding:.3rem .6rem;border:1px solid #8888;border-radi
 .tile{display:block;text-decoration:none;border:1px solid #8883;border-radius:.6rem;padding:.6rem}.tile:hover{border-color:#888}
 .tile .swatch,.stripes{display:flex;height:6rem;border-radius:.4rem;overflow:hidden;margin-bottom:.4rem}.stripes i{flex:1}.tile b{display:block}
 .product{display:grid;grid-template-columns:repeat(auto-fit,minmax(18rem,1fr));gap:2rem}.product .swatch{min-height:22rem;border-radius:1rem}
-.price{font-size:1.6rem;margin:.2rem 0}.stars{color:#b8860b;letter-spacing:.05em}ul{padding-left:1.1rem}.pages{display:flex;gap:.8rem}
+.price{font-size:1.6rem;margin:.2rem 0}.stars{color:#b8860b;letter-spacing:.05em}ul{padding-left:1.1rem}.pages{display:flex;flex-wrap:wrap;gap:.8rem}
+#stopped{position:sticky;top:0;z-index:1;padding:.6rem 1rem;border-radius:.4rem;background:#a32f2a;color:#fff}#stopped:not([hidden])~#live{filter:grayscale(1)}
 #live{border:1px solid #8883;border-radius:.6rem;padding:.4rem 1rem 1rem}.bar{display:flex;height:1.6rem;border-radius:.4rem;overflow:hidden;background:#8882}
 #failover{--tone:var(--near);margin:0 0 1rem;padding:.5rem .8rem;border-left:.3rem solid var(--tone);border-radius:.4rem;background:color-mix(in srgb,var(--tone) 14%,transparent)}
 #failover.running{--tone:#b8860b}#failover.harmful{--tone:#c93f38}
@@ -136,7 +141,8 @@ const percent = (part, all) => all > 0 ? (Math.floor(1000 * part / all) / 10).to
 const past = [];
 async function show() {
   try {
-    const f = await (await fetch('/stats')).json();
+    const f = await (await fetch('/stats', { signal: AbortSignal.timeout(5000) })).json();
+    document.getElementById('stopped').hidden = true;
     const { nearHits, hits, staleHits, misses, around } = f.cache;
     const now = { near: nearHits, node: hits + staleHits, database: misses + around };
     const before = past[0] ?? { near: 0, node: 0, database: 0 };
@@ -172,7 +178,7 @@ async function show() {
         ? nearPerSecond + ' reads per second from the near cache, and ' + remotePerSecond + ' from the cache server'
         : 'the cache server answers all its reads';
     }
-  } catch { put('hits', 'the shop does not answer'); }
+  } catch { document.getElementById('stopped').hidden = false; }
   setTimeout(show, 1000);
 }
 show();`;
@@ -182,11 +188,17 @@ const CHANGE = `
 document.getElementById('change').onsubmit = async (event) => {
   event.preventDefault();
   const form = event.target;
-  const answer = await fetch('/products/' + id + '/price', {
-    method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify({ price: Number(form.price.value) }),
-  });
-  const changed = await answer.json();
-  form.querySelector('output').textContent = answer.ok ? 'Changed.' : changed.message;
-  const now = await (await fetch('/products/' + id, { headers: { accept: 'application/json' } })).json();
-  if (now.priceCents) document.getElementById('price').textContent = '€ ' + (now.priceCents / 100).toFixed(2);
+  const output = form.querySelector('output');
+  output.textContent = 'Saving…';
+  try {
+    const answer = await fetch('/products/' + id + '/price', {
+      method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify({ price: Number(form.price.value) }),
+    });
+    const { message = 'Changed.' } = await answer.json();
+    const now = await (await fetch('/products/' + id, { headers: { accept: 'application/json' } })).json();
+    if (now.priceCents) document.getElementById('price').textContent = '€ ' + (now.priceCents / 100).toFixed(2);
+    output.textContent = message;
+  } catch {
+    output.textContent = 'The price may not have been changed, because the shop is not answering.';
+  }
 };`;

@@ -7,9 +7,7 @@
 import { Latencies } from './latencies.mjs';
 
 /** Products on a page of a category. */
-export const PAGE_SIZE = 24;
-/** A category shows only its best products. */
-export const CATEGORY_PAGES = 8;
+const PAGE_SIZE = 24;
 const SEARCH_SIZE = 24;
 /** Reviews on a product's page. */
 const REVIEWS_SHOWN = 3;
@@ -21,6 +19,7 @@ const REVIEWS_SHOWN = 3;
  * @typedef {{ stars: number, author: string, text: string }} Review
  * @typedef {Card & { category: CategoryName, tins: number, latest: Review[] }} Product
  * @typedef {{ category: CategoryName, page: number, pages: number, products: Card[] }} CategoryPage
+ * @typedef {{ id: number, priceCents: number, previousCents: number }} PriceChange
  */
 
 export class Queries {
@@ -44,7 +43,7 @@ export class Queries {
   async categoryPage(slug, page) {
     const rows = await this.#read(CATEGORY_PAGE, [slug, PAGE_SIZE, (page - 1) * PAGE_SIZE]);
     if (rows.length === 0) return undefined;
-    const pages = Math.min(CATEGORY_PAGES, Math.ceil(rows[0].total / PAGE_SIZE));
+    const pages = Math.ceil(rows[0].total / PAGE_SIZE);
     const products = rows.map(({ category: _, total: __, ...card }) => card);
     return { category: { slug, name: rows[0].category }, page, pages, products };
   }
@@ -60,14 +59,10 @@ export class Queries {
     return this.#read(CATEGORIES, []);
   }
 
-  /** Undefined if there is no such product. @param {number} id @param {number} priceCents @returns {Promise<Product | undefined>} */
+  /** Undefined if there is no such product. @param {number} id @param {number} priceCents @returns {Promise<PriceChange | undefined>} */
   async changePrice(id, priceCents) {
-    await this.#database.query('UPDATE paint_shop.products SET price_cents = $2 WHERE id = $1', [
-      id,
-      priceCents,
-    ]);
-    const [product] = await this.#database.query(PRODUCT, [id]);
-    return product;
+    const [change] = await this.#database.query(CHANGE_PRICE, [id, priceCents]);
+    return change;
   }
 
   /** Trial prices are the copies that comparisons.mjs changes in place of a real price. @param {string} id @returns {Promise<number>} */
@@ -98,6 +93,12 @@ export class Queries {
     return rows;
   }
 }
+
+const CHANGE_PRICE = `
+  UPDATE paint_shop.products p SET price_cents = $2
+  FROM (SELECT price_cents FROM paint_shop.products WHERE id = $1 FOR UPDATE) previous
+  WHERE p.id = $1
+  RETURNING p.id, p.price_cents AS "priceCents", previous.price_cents AS "previousCents"`;
 
 const RATED = `
   SELECT product_id, count(*)::int AS reviews, round(avg(stars), 2)::float8 AS stars, sum(stars)::int AS total_stars

@@ -3,7 +3,7 @@
  *
  *   GET  /                        the start page
  *   GET  /products/:id            a product
- *   GET  /categories/:slug?page=  its best-loved products
+ *   GET  /categories/:slug?page=  its products, the best-loved first
  *   GET  /search?q=               products whose names begin so
  *   POST /products/:id/price      { "price": 24.9 }
  *   POST /comparisons/:name       runs `stampede` or `price`, which are the buttons of the start page
@@ -17,7 +17,7 @@ import { resultHtml } from './comparison-cards.mjs';
 import { isComparison } from './comparisons.mjs';
 import { Latencies } from './latencies.mjs';
 import { categoryPage, errorPage, layout, productPage, searchPage, startPage } from './pages.mjs';
-import { CATEGORY_PAGES } from './queries.mjs';
+import { StalePrices } from './stale-prices.mjs';
 
 const USUAL_PORT = 8080;
 /** Longer than clients keep idle connections. */
@@ -26,13 +26,14 @@ const MAX_BODY_BYTES = 1_000;
 const MAX_SEARCH_CHARS = 40;
 /** Ids of products are ints of PostgreSQL. */
 const MAX_ID = 2_147_483_647;
+const MAX_PAGE = 1_000;
 const MAX_PRICE = 10_000;
 /** For clients that are turned away during overload. */
 const RETRY_SECONDS = '1';
 
 /**
- * @typedef {{ url: string, reads: number, requests: number, failures: number, priceChanges: number, latencies: Latencies }} ShopCounts
- * @typedef {{ data: unknown, page?: () => import('./pages.mjs').Page }} Answer
+ * @typedef {{ url: string, reads: number, requests: number, failures: number, priceChanges: number, stalePrices: StalePrices, latencies: Latencies }} ShopCounts
+ * @typedef {{ data: unknown, shown?: readonly import('./queries.mjs').Card[], page?: () => import('./pages.mjs').Page }} Answer
  */
 
 /** The client gets the message. */
@@ -62,6 +63,7 @@ export async function startShop(catalog, comparisons, figures, { port, dashboard
     requests: 0,
     failures: 0,
     priceChanges: 0,
+    stalePrices: new StalePrices(),
     latencies: new Latencies(),
     async stop() {
       const closed = once(server, 'close');
@@ -80,7 +82,9 @@ export async function startShop(catalog, comparisons, figures, { port, dashboard
     let body;
     let isPage;
     try {
-      ({ body, isPage } = textOf(await route(request), wantsPage, dashboardUrl));
+      const answer = await route(request);
+      shop.stalePrices.judge(answer.shown ?? [], start);
+      ({ body, isPage } = textOf(answer, wantsPage, dashboardUrl));
     } catch (error) {
       const answer = answerOf(error);
       status = answer.status;
@@ -133,39 +137,39 @@ export async function startShop(catalog, comparisons, figures, { port, dashboard
   async function showStart() {
     shop.reads++;
     const categories = (await catalog.categories()) ?? [];
-    return { data: { categories }, page: () => startPage(categories) };
+    return { data: { categories }, page: () => startPage(categories, dashboardUrl !== undefined) };
   }
 
   /** @param {number} id @returns {Promise<Answer>} */
   async function showProduct(id) {
     shop.reads++;
-    const product = await catalog.product(id);
+    const product = await catalog.products.get(id);
     if (product === undefined) throw new HttpError(404, `There is no product ${id}.`);
-    return { data: product, page: () => productPage(product) };
+    return { data: product, shown: [product], page: () => productPage(product) };
   }
 
   /** @param {string} slug @param {string} text @returns {Promise<Answer>} */
   async function showCategory(slug, text) {
     const page = Number(text);
-    if (!Number.isInteger(page) || page < 1 || page > CATEGORY_PAGES)
-      throw new HttpError(400, `The page must be a number from 1 to ${CATEGORY_PAGES}, but is "${text}".`);
+    if (!Number.isInteger(page) || page < 1 || page > MAX_PAGE)
+      throw new HttpError(400, `The page must be a number from 1 to ${MAX_PAGE}, but is "${text}".`);
     shop.reads++;
-    const found = await catalog.categoryPage(slug, page);
+    const found = await catalog.categoryPages.get([slug, page]);
     if (found === undefined) throw new HttpError(404, `There is no page ${page} of a category "${slug}".`);
-    return { data: found, page: () => categoryPage(found) };
+    return { data: found, shown: found.products, page: () => categoryPage(found) };
   }
 
   /** @param {string} text @returns {Promise<Answer>} */
   async function showSearch(text) {
     const prefix = text.trim().replace(/\s+/g, ' ').toLowerCase();
-    if (prefix === '' || prefix.length > MAX_SEARCH_CHARS)
+    if (prefix.length > MAX_SEARCH_CHARS)
       throw new HttpError(
         400,
-        `The search term must have 1 to ${MAX_SEARCH_CHARS} characters, but has ${prefix.length}. Try /search?q=sun.`,
+        `The search term can have at most ${MAX_SEARCH_CHARS} characters, but has ${prefix.length}. Try /search?q=sun.`,
       );
-    shop.reads++;
-    const products = (await catalog.search(prefix)) ?? [];
-    return { data: { q: prefix, products }, page: () => searchPage(prefix, products) };
+    if (prefix !== '') shop.reads++;
+    const products = prefix === '' ? [] : await catalog.searches.get(prefix);
+    return { data: { q: prefix, products }, shown: products, page: () => searchPage(prefix, products) };
   }
 
   /** @param {import('./comparisons.mjs').ComparisonName} name @returns {Promise<Answer>} */
@@ -178,12 +182,14 @@ export async function startShop(catalog, comparisons, figures, { port, dashboard
 
   /** @param {number} id @param {string} body @returns {Promise<Answer>} */
   async function changePrice(id, body) {
-    const price = priceOf(body);
+    const priceCents = Math.round(priceOf(body) * 100);
+    shop.stalePrices.changing(id, priceCents);
     try {
-      const product = await catalog.changePrice(id, Math.round(price * 100));
-      if (product === undefined) throw new HttpError(404, `There is no product ${id}.`);
+      const change = await catalog.changePrice(id, priceCents);
+      if (change === undefined) throw new HttpError(404, `There is no product ${id}.`);
       shop.priceChanges++;
-      return { data: product };
+      shop.stalePrices.changed(change, performance.now());
+      return { data: change };
     } catch (error) {
       // The price was changed. The cache is invalidated as soon as it can be reached.
       if (/** @type {any} */ (error)?.code === 'INVALIDATION_PENDING') shop.priceChanges++;

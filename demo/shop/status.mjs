@@ -5,7 +5,7 @@
  *   Paint shop  http://127.0.0.1:43117   4,909 products, PGlite in this process
  *               Open the shop, and click its two buttons.
  *
- *   near      ██████████████░░░░░░░░░░░░   51.0%  hot products, no network
+ *   near      ██████████████░░░░░░░░░░░░   51.0%  pages that are read often
  *   node      ████████████░░░░░░░░░░░░░░   42.1%  redis://127.0.0.1:6379
  *   database  ██░░░░░░░░░░░░░░░░░░░░░░░░    6.9%  11,142 of 12,345 queries saved
  */
@@ -45,7 +45,7 @@ export function statusLines(figures, before, seconds, { columns, color }) {
   const rest = others.length === 0 ? '' : ` and ${others.length} more`;
   const { cluster } = figures.cache;
   const saved = `${count(queries.saved)} of ${count(figures.reads)} queries saved`;
-  const kept = figures.cache.near === undefined ? 'the near cache is off' : 'hot products, no network';
+  const kept = figures.cache.near === undefined ? 'the near cache is off' : 'pages that are read often';
   /** @type {Piece[][]} */
   const lines = [
     [

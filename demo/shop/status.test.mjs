@@ -45,7 +45,7 @@ describe('the status', () => {
   it('shows the sources of the last reads', () => {
     const lines = statusLines(figures(3), figures(1), 2, plain);
     const row = (label) => lines.find((line) => line.includes(label)) ?? '';
-    assert.match(row('near'), /^ {2}near {6}█{15}░{15} {2}50\.0% {2}hot products, no network$/);
+    assert.match(row('near'), /^ {2}near {6}█{15}░{15} {2}50\.0% {2}pages that are read often$/);
     assert.match(row('node'), /█{12}░{18} {2}40\.0% {2}redis:\/\/127\.0\.0\.1:6379$/);
     assert.match(row('database'), /█{3}░{27} {2}10\.0% {2}270 of 300 queries saved$/);
     assert.match(row('answers'), /110\/s +p50 1\.23 ms, p99 1\.23 ms$/);

@@ -164,19 +164,19 @@ for (const [name, startDatabase] of Object.entries(databases)) {
       }
     });
 
-    test('a new price is shown at once, for the product and its category, without a query', async () => {
-      const path = '/categories/reds?page=1';
-      const { products } = await get<{ products: Card[] }>(app, path);
-      const { id, priceCents } = products[3];
-      await get(app, `/products/${id}`);
-      const price = (priceCents + 1) / 100;
-      const changed = await setPrice(app, id, price);
-      assert.equal(((await changed.json()) as Card).priceCents, priceCents + 1);
-      const before = await get<Figures>(app, '/stats');
-      assert.equal((await get<Card>(app, `/products/${id}`)).priceCents, priceCents + 1);
-      assert.equal((await get<Figures>(app, '/stats')).queries.run, before.queries.run);
-      const now = await get<{ products: Card[] }>(app, path);
-      assert.equal(now.products.find((product) => product.id === id)?.priceCents, priceCents + 1);
+    test('a new price is shown at once, for the product, its category and a search', async () => {
+      const { products } = await get<{ products: (Card & { name: string })[] }>(app, '/categories/reds');
+      const { id, name, priceCents } = products[3];
+      const prices = () =>
+        Promise.all(
+          [`/products/${id}`, '/categories/reds', `/search?q=${encodeURIComponent(name)}`].map(async (path) => {
+            const page = await get<Card & { products?: Card[] }>(app, path);
+            return (page.products ?? [page]).find((product) => product.id === id)?.priceCents;
+          }),
+        );
+      assert.deepEqual(await prices(), Array(3).fill(priceCents));
+      assert.equal((await setPrice(app, id, (priceCents + 1) / 100)).status, 200);
+      assert.deepEqual(await prices(), Array(3).fill(priceCents + 1));
     });
 
     test('the error for a wrong request says what is wrong', async () => {
@@ -184,9 +184,9 @@ for (const [name, startDatabase] of Object.entries(databases)) {
         ['/products/999999', 404, /no product 999999/],
         ['/products/x', 400, /product id must be a positive integer, but is "x"/],
         ['/categories/none', 404, /no page 1 of a category "none"/],
-        ['/categories/blues?page=9', 400, /from 1 to 8/],
+        ['/categories/blues?page=0', 400, /from 1 to 1000/],
         ['/categories/%ff', 400, /not well-formed/],
-        ['/search?q=', 400, /must have 1 to 40 characters/],
+        [`/search?q=${'x'.repeat(41)}`, 400, /at most 40 characters/],
         ['/nothing/here', 404, /Try \//],
         ['/products/1/price', 405, /POST/],
       ];
@@ -238,13 +238,13 @@ for (const [name, startDatabase] of Object.entries(databases)) {
     if (name === 'PostgreSQL')
       test('a failover is reported with failed requests and stale prices if the cache causes them', async () => {
         const broken = Object.assign(createCache({ memory: { maxBytes: '16mb' } }), {
-          writeThrough: (_key: string, write: () => unknown) => Promise.resolve(write()),
+          deleteByTag: async () => {},
         });
         const busy = await startApp(node, database?.url, 200, broken);
         try {
           busy.failovers.begin(2);
           await figuresWhen(busy, ({ failover }) => (failover?.oldSeen ?? 0) > 0);
-          broken.getOrLoad = () => Promise.reject(new Error('The cache is broken.'));
+          broken.deleteByTag = () => Promise.reject(new Error('The cache is broken.'));
           await figuresWhen(busy, ({ failover }) => (failover?.failed ?? 0) > 0);
           await busy.failovers.end(2);
           assert.match(
@@ -266,23 +266,15 @@ for (const [name, startDatabase] of Object.entries(databases)) {
 
 describe('a change of a price that the cache cannot be told of', () => {
   it('is repeated for the product and for the lists that it is on', async () => {
-    const { Catalog } = (await import(pathToFileURL(join(folder, 'catalog.mjs')).href)) as {
-      Catalog: new (
-        cache: Cache,
-        queries: object,
-      ) => { changePrice(id: number, cents: number): Promise<unknown> };
-    };
+    const { createCatalog } = await import(pathToFileURL(join(folder, 'catalog.mjs')).href);
     // Port 1 is nobody's.
     const cache = createCache({ url: 'redis://127.0.0.1:1', invalidationDeadline: 20 });
-    const queries = { changePrice: async (id: number) => ({ id, category: { slug: 'reds' } }) };
+    const queries = { changePrice: async (id: number) => ({ id }) };
     try {
-      await assert.rejects(new Catalog(cache, queries).changePrice(7, 1_234), {
+      await assert.rejects(createCatalog(cache, queries).changePrice(7, 1_234), {
         code: 'INVALIDATION_PENDING',
       });
-      const lists = (await import(pathToFileURL(join(folder, 'queries.mjs')).href)) as {
-        CATEGORY_PAGES: number;
-      };
-      assert.equal(cache.stats().pendingInvalidations, 1 + lists.CATEGORY_PAGES);
+      assert.equal(cache.stats().pendingInvalidations, 2);
     } finally {
       cache.close();
     }
