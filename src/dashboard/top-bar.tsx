@@ -5,6 +5,9 @@ import { type LiveState, ownUrl } from './live-state.js';
 import { ACTION_HEADER, type ActionName } from './page-state.js';
 import { Icon } from './parts.js';
 
+/** An action can finish between the two clicks of a double click. */
+const MIN_RUNNING_MS = 1_000;
+
 const labels: Readonly<Record<ActionName, string>> = {
   killPrimary: 'Kill a primary',
   addShard: 'Add a shard',
@@ -51,9 +54,8 @@ function ActionButton({
     if (isDisabled) return;
     setRunning(true);
     // The result arrives as a notice, and a failed request shows as a lost connection.
-    await fetch(ownUrl(`actions/${name}`), { method: 'POST', headers: { [ACTION_HEADER]: '1' } }).catch(
-      () => {},
-    );
+    const request = fetch(ownUrl(`actions/${name}`), { method: 'POST', headers: { [ACTION_HEADER]: '1' } });
+    await Promise.allSettled([request, new Promise((resolve) => setTimeout(resolve, MIN_RUNNING_MS))]);
     setRunning(false);
   };
   // Unlike `disabled`, `aria-disabled` lets the button keep the focus.

@@ -247,6 +247,38 @@ describe('in Chromium', skipFor(missingBrowser), () => {
     assert.ok(await page.evaluate(`${scroller}.scrollHeight <= ${scroller}.clientHeight + 1`));
   });
 
+  test('at the width of a phone, the table of prefixes shows numbers beside a long name', async (t) => {
+    const { url, feed, close } = await serveFeed();
+    t.onTestFinished(close);
+    const page = await open(t, url);
+    const { prefixes } = stateAt(0, 3) as PageState;
+    const name = 'paint-shop-4f2a9c:recommendations-by-customer:';
+    feed.publish({ prefixes: { ...prefixes, rows: [{ ...prefixes.rows[0], name }] } }, [sampleAt(0)]);
+    await shows(page, '.prefixes', name);
+    await setLook(page, 'narrow');
+    const visible = `[...document.querySelectorAll('.prefixes td.number')].map((cell) => cell.getBoundingClientRect())
+      .filter(({ width, right }) => width > 0 && right <= innerWidth).length`;
+    assert.equal(await page.evaluate(visible), 2);
+  });
+
+  test('a double click runs an action once', async (t) => {
+    let kills = 0;
+    const killPrimary = async () => `Killed ${++kills}.`;
+    const nodes = [{ host: '127.0.0.1', port: 1 }];
+    const dashboard = await startDashboard({ nodes, access, port: 0, actions: { killPrimary } });
+    t.onTestFinished(() => dashboard.close());
+    const page = await open(t, dashboard.url);
+    await shows(page, 'button', 'Kill a primary');
+    // The timers of the page stand still, and the second click comes after the first one has been answered.
+    await page.evaluate('window.setTimeout = () => 0');
+    const click = "document.querySelector('button.killPrimary').click()";
+    await page.evaluate(click);
+    await shows(page, '.notice', 'Killed 1.');
+    await page.evaluate(click);
+    assert.equal(await page.locator('button.killPrimary[aria-disabled=true]').count(), 1);
+    assert.equal(kills, 1);
+  });
+
   test('the memory of the page does not grow in an hour, and 100 shards are usable', async (t) => {
     const { url, feed, close } = await serveFeed();
     t.onTestFinished(close);

@@ -7,10 +7,17 @@ export function errorText({ text }: ReplyError): string {
   return shownMessage(unicode(Buffer.from(text, 'latin1')));
 }
 
-/** Returns the key in quotes. Unprintable bytes are escaped as in redis-cli. */
+/** Matches one character of UTF-8, or else one byte. */
+const CHARACTER = /[\xc2-\xdf][\x80-\xbf]|[\xe0-\xef][\x80-\xbf]{2}|[\xf0-\xf4][\x80-\xbf]{3}|./gs;
+
+/** Returns the key in quotes. Only the unprintable characters and invalid bytes are escaped, as in redis-cli. */
 export function keyText(key: Uint8Array): string {
-  const text = Buffer.from(key).toString('utf8');
-  return /[\p{C}\p{Zl}\p{Zp}\ufffd"\\]/u.test(text) ? quotedBytes(key) : `"${text}"`;
+  const text = bytesText(key).replace(CHARACTER, (sequence) => {
+    const bytes = Buffer.from(sequence, 'latin1');
+    const character = bytes.toString('utf8');
+    return /[\p{C}\p{Zl}\p{Zp}\ufffd"\\]/u.test(character) ? quotedBytes(bytes).slice(1, -1) : character;
+  });
+  return `"${text}"`;
 }
 
 /** Abbreviates a key by removing its middle. The end is kept because many keys have the same prefix. */
