@@ -8,25 +8,10 @@ test('the figures of the README are those of the saved tables', () => {
   assert.equal(readme, withFigures(readme), 'Run node scripts/readme-figures.mjs.');
 });
 
-const table = new SavedTable(`
-|  | CPU, ms | saved |
-| --- | ---: | ---: |
-| **Shop**, no cache | 6.2 |  |
-| Nuthatch | 2.7 (0.43) | **71.4 %** |
-`);
-
-test('a cell is found by its row and its column', () => {
-  assert.equal(table.row(/^Shop, no cache/).value('CPU, ms'), '6.2');
-  const cached = table.row(/^Shop/, 1);
-  assert.deepEqual(
-    [cached.value('CPU, ms'), cached.ratio('CPU, ms'), cached.value('saved')],
-    ['2.7', '0.43', '71.4 %'],
-  );
-});
-
-test('a missing row, column, value or ratio is an error', () => {
-  assert.throws(() => table.row(/^Blog/, 1).value('CPU, ms'), /the row \/\^Blog\//);
-  assert.throws(() => table.row(/^Shop/).value('memory'), /the column "memory"/);
-  assert.throws(() => table.row(/^Shop/).value('saved'), /the column "saved"/);
-  assert.throws(() => table.row(/^Shop/).ratio('CPU, ms'), /the column "CPU, ms"/);
+test('a cell is found by its row and its column, and a missing one is an error', () => {
+  const table = new SavedTable('|  | CPU | saved |\n| --- | ---: | ---: |\n| Shop | 2.7 (2.5–2.9) |  |');
+  assert.equal(table.value(/^Shop/, 'CPU'), '2.7');
+  assert.throws(() => table.value(/^Blog/, 'CPU'), /the row \/\^Blog\//);
+  assert.throws(() => table.value(/^Shop/, 'memory'), /the column "memory"/);
+  assert.throws(() => table.value(/^Shop/, 'saved'), /the column "saved"/);
 });

@@ -1,4 +1,4 @@
-/** Follows the steps of docs/guide/moving.md, from Valkey or Redis to a Nuthatch cluster and back. A cache stands for a process. */
+/** Follows the steps of docs/guide/changing-servers.md, from Valkey or Redis to a Nuthatch cluster and back. A cache stands for a process. */
 import assert from 'node:assert/strict';
 import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest';
 import { type Cache, createCache } from '#layers/client';

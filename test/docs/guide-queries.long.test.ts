@@ -1,4 +1,4 @@
-/** Runs the README's example of cached queries, which docs.long.test.ts cannot run because it needs PostgreSQL. */
+/** Runs the set-up in the guide to cached queries, which docs.long.test.ts cannot run because it needs PostgreSQL. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -15,9 +15,8 @@ import { blocksOf } from './blocks.js';
 import { checkout, newFolder } from './page.js';
 
 test('the example of cached queries leads to a hit', skipFor(missingPostgres), async (t) => {
-  const blocks = blocksOf('README.md', readFileSync(join(checkout, 'README.md'), 'utf8'));
-  const example =
-    blocks.find(({ text }) => text.includes('nuthatch/register')) ?? assert.fail('It is missing.');
+  const page = 'docs/guide/postgres.md';
+  const [setUp, start] = blocksOf(page, readFileSync(join(checkout, page), 'utf8'));
   const [postgres, node, folder] = [await startServer(), await startNuthatch(), newFolder()];
   t.onTestFinished(async () => {
     await Promise.all([postgres.stop(), node.stop(), rm(folder, { recursive: true, force: true })]);
@@ -34,8 +33,9 @@ test('the example of cached queries leads to a hit', skipFor(missingPostgres), a
   );
 
   // In the checkout, npx would not find the command, because the package is not installed there.
-  const script = example.text
-    .replace('npx nuthatch', `node "${join(checkout, 'bin', 'nuthatch.mjs')}"`)
+  // A superuser needs no URL for the log, and the last line is an alternative.
+  const script = (setUp.text + start.text.replace(/^(export NUTHATCH_POSTGRES_URL|NODE_OPTIONS).*/gm, ''))
+    .replaceAll('npx nuthatch', `node "${join(checkout, 'bin', 'nuthatch.mjs')}"`)
     .replace('6379', String(node.port));
   const { stdout } = await promisify(execFile)('bash', ['-euo', 'pipefail', '-c', script], {
     cwd: folder,
