@@ -22,7 +22,10 @@ export function withFigures(readme: string): string {
     ...Object.values(columns).map((column) => web.value(fact, column)),
   ];
   const table = markdownTable(
-    [`[Four web processes, 0.8 ms from the cache](${PAGES}/client.md#in-a-web-server)`, ...Object.keys(columns)],
+    [
+      `[Four web processes, 0.8 ms from the cache](${PAGES}/client.md#in-a-web-server)`,
+      ...Object.keys(columns),
+    ],
     [
       line('Stale reads, in the whole benchmark', /^stale reads/),
       line('Queries per 1,000 requests', /^four distant.*loads/),

@@ -17,7 +17,8 @@ const tagOf = (/** @type {{ id: number }} */ { id }) => `listed:${id}`;
 export function createCatalog(cache, queries) {
   const products = cache.define('product:', {
     // A missing product is cached too.
-    load: async (/** @type {number} */ id, load) => (await queries.product(id)) ?? load.notFound({ ttl: '1m' }),
+    load: async (/** @type {number} */ id, load) =>
+      (await queries.product(id)) ?? load.notFound({ ttl: '1m' }),
     ttl: '10m',
   });
   const categoryPages = cache.define('category:', {

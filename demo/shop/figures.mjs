@@ -71,7 +71,11 @@ export function figuresOf({
             problem: load.problem,
           },
     /** `checked` counts the changes that the load has read back, and `oldSeen` the stale prices in all answers. */
-    prices: { changed: shop?.priceChanges ?? 0, checked: load?.checked ?? 0, oldSeen: shop?.stalePrices.seen ?? 0 },
+    prices: {
+      changed: shop?.priceChanges ?? 0,
+      checked: load?.checked ?? 0,
+      oldSeen: shop?.stalePrices.seen ?? 0,
+    },
     /** What the load has measured since `npm start` last killed a primary. */
     failover: failover ? { ...failover, text: failoverSentence(failover) } : null,
     cache,

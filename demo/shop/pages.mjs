@@ -48,7 +48,8 @@ export function categoryPage({ category, page, pages, products }) {
 
 /** @param {string} prefix @param {readonly Card[]} products */
 export function searchPage(prefix, products) {
-  if (prefix === '') return { title: 'Search', body: '<h2>Search</h2><p>Type the beginning of a name, such as “sun”.</p>' };
+  if (prefix === '')
+    return { title: 'Search', body: '<h2>Search</h2><p>Type the beginning of a name, such as “sun”.</p>' };
   const found = products.length === 0 ? '<p>No paints were found.</p>' : grid(products);
   return {
     title: prefix,

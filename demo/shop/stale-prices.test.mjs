@@ -6,7 +6,13 @@ test('a price is stale only if it was replaced before the request began, and has
   const prices = new StalePrices();
   const staleIn = (priceCents, startMs) => {
     const before = prices.seen;
-    prices.judge([{ id: 8, priceCents: 100 }, { id: 7, priceCents }], startMs);
+    prices.judge(
+      [
+        { id: 8, priceCents: 100 },
+        { id: 7, priceCents },
+      ],
+      startMs,
+    );
     return prices.seen - before;
   };
   prices.changed({ id: 7, priceCents: 200, previousCents: 100 }, 50);

@@ -81,7 +81,13 @@ type Cached<V, T> = [V] extends [object | string | number | bigint | boolean | s
 type Read<V, T> = Restored<Cached<V, T>>;
 
 /** Widens the type of a list's keys, so that the loader of `['a', 'b']` receives strings. */
-type KeyOfBatch<K> = [K] extends [string] ? string : K extends number ? number : K extends bigint ? bigint : string;
+type KeyOfBatch<K> = [K] extends [string]
+  ? string
+  : K extends number
+    ? number
+    : K extends bigint
+      ? bigint
+      : string;
 
 /** The two forms of a `ValueOrTicket`. They let TypeScript conclude that there is a value if there is no ticket. */
 type HitOrMiss<T> =
@@ -257,7 +263,7 @@ export class Cache<V = unknown, K extends number | bigint = unknown extends V ? 
    * @example
    * const users = await cache.part('user:').getOrLoadMany<User>([1, 2], (ids) => db.usersById(ids));
    */
-  getOrLoadMany<T extends V, S extends V = T, B extends string | K = K>(
+  getOrLoadMany<T extends V, S extends V = T, B extends string | K = Extract<K, number>>(
     keys: readonly B[],
     loader: LoaderOfMany<T, S, KeyOfBatch<B>>,
     options?: ReadOptions,
@@ -272,7 +278,7 @@ export class Cache<V = unknown, K extends number | bigint = unknown extends V ? 
    * @example
    * const users = await cache.part('user:').getOrLoadMany<User>([1, 'admin'], (ids) => db.usersById(ids));
    */
-  getOrLoadMany<T extends V, S extends V = T, B extends string | K = string | K>(
+  getOrLoadMany<T extends V, S extends V = T, B extends string | K = string | Extract<K, number>>(
     keys: readonly B[],
     loader: LoaderOfMany<T, S, KeyOfBatch<B>>,
     options?: ReadOptions,
@@ -753,7 +759,9 @@ export class Cache<V = unknown, K extends number | bigint = unknown extends V ? 
       }
     };
     const remove = async (...args: A): Promise<boolean> => this.delete(key(...args), { allowPending });
-    return Object.assign(read, { delete: (...args: A) => this.#core.reporter.mayGoUnawaited(remove(...args)) });
+    return Object.assign(read, {
+      delete: (...args: A) => this.#core.reporter.mayGoUnawaited(remove(...args)),
+    });
   }
 
   /**

@@ -5,7 +5,7 @@ import { DEADLINE_MS, type EngineClient, failsWith } from './world.js';
 const TTL_MS = 60_000;
 
 async function add(client: EngineClient, key: string, by: number, ttlMs = TTL_MS): Promise<number> {
-  return client.engine.increment?.(key, by, ttlMs, DEADLINE_MS) ?? assert.fail('it has no counters');
+  return (await client.engine.increment(key, by, ttlMs, DEADLINE_MS)) ?? assert.fail('nothing was counted');
 }
 
 export const counters: Cases = {
@@ -18,6 +18,15 @@ export const counters: Cases = {
     assert.equal(await add(clients[0], key, -20), -2);
     assert.equal(await clients[0].hit(key), -2);
     assert.equal(await add(clients[0], key, 2 ** 52), 2 ** 52 - 2);
+  },
+
+  'with mustExist, only an existing counter is incremented': async (stage) => {
+    const client = await stage.client();
+    const key = stage.key();
+    const addIfThere = () => client.engine.increment(key, 2, TTL_MS, DEADLINE_MS, { mustExist: true });
+    assert.equal(await addIfThere(), undefined);
+    assert.equal(await add(client, key, 1), 1);
+    assert.equal(await addIfThere(), 3);
   },
 
   'later increments do not extend the TTL of a counter': async (stage) => {

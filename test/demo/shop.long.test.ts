@@ -169,10 +169,12 @@ for (const [name, startDatabase] of Object.entries(databases)) {
       const { id, name, priceCents } = products[3];
       const prices = () =>
         Promise.all(
-          [`/products/${id}`, '/categories/reds', `/search?q=${encodeURIComponent(name)}`].map(async (path) => {
-            const page = await get<Card & { products?: Card[] }>(app, path);
-            return (page.products ?? [page]).find((product) => product.id === id)?.priceCents;
-          }),
+          [`/products/${id}`, '/categories/reds', `/search?q=${encodeURIComponent(name)}`].map(
+            async (path) => {
+              const page = await get<Card & { products?: Card[] }>(app, path);
+              return (page.products ?? [page]).find((product) => product.id === id)?.priceCents;
+            },
+          ),
         );
       assert.deepEqual(await prices(), Array(3).fill(priceCents));
       assert.equal((await setPrice(app, id, (priceCents + 1) / 100)).status, 200);

@@ -22,7 +22,8 @@ export const useDefinition = command(
       drawn.loader === 'load'
         ? parent.cache.define(part, { load: (_id: string | number, context) => load(context) })
         : parent.cache.define(part, {
-            loadMany: async ([id]: (string | number)[], context) => new Map([[id, await load(context.for(id))]]),
+            loadMany: async ([id]: (string | number)[], context) =>
+              new Map([[id, await load(context.for(id))]]),
           });
     const methods = {
       async getOrLoad(id: string, load: (context: LoadContext) => unknown, options: ReadOptions) {
@@ -30,8 +31,10 @@ export const useDefinition = command(
         const values = define(load).getMany([id], options);
         return (await values.catch((error) => Promise.reject(error.cause)))[0];
       },
-      delete: (id: string, options: LoadOptions) => define(assert.fail).delete(id, options),
-      expire: (id: string, options: LoadOptions) => define(assert.fail).expire(id, options),
+      delete: (id: string, options: LoadOptions) =>
+        define(() => assert.fail('it has loaded')).delete(id, options),
+      expire: (id: string, options: LoadOptions) =>
+        define(() => assert.fail('it has loaded')).expire(id, options),
       stats: () => parent.cache.stats(),
     };
     const view: View = { ...parent, cache: methods as unknown as Cache<unknown, number>, part };
@@ -43,7 +46,13 @@ export const useDefinition = command(
 
 /** Nothing else runs meanwhile, because the other commands would need an excuse for bypassing the cache. */
 export const whileSwitchedOff = fc
-  .record({ cache: fc.nat(2), depth: fc.nat(2), key, storing, write: fc.constantFrom('set', 'delete', 'none') })
+  .record({
+    cache: fc.nat(2),
+    depth: fc.nat(2),
+    key,
+    storing,
+    write: fc.constantFrom('set', 'delete', 'none'),
+  })
   .map((drawn) => ({
     check: () => true,
     toString: () => `\nwhile switched off ${JSON.stringify(drawn)}`,

@@ -80,7 +80,14 @@ export const writeCommands = {
 
   increment: command(
     'increment',
-    { key, tags, by: fc.constantFrom(1, 2, -1), isShortLived: fc.boolean(), isDelayed: fc.boolean(), skips: rarely },
+    {
+      key,
+      tags,
+      by: fc.constantFrom(1, 2, -1),
+      isShortLived: fc.boolean(),
+      isDelayed: fc.boolean(),
+      skips: rarely,
+    },
     async (world, { cache, depth, key, tags, by, isShortLived, isDelayed, skips }) => {
       const view = world.view(cache, depth, [key]);
       const options = {
@@ -91,7 +98,8 @@ export const writeCommands = {
       };
       const increment = () => view.cache.increment(keyIn(view, key), by, options);
       const { call, result, error } = await world.call(view, [key], increment);
-      if (skips && result === undefined && error === undefined) return recordSkipped(world, call, key, isDelayed);
+      if (skips && result === undefined && error === undefined)
+        return recordSkipped(world, call, key, isDelayed);
       const entry = world.entryOf(view, 0, {
         kind: 'integer',
         tags,
@@ -289,7 +297,12 @@ export async function setMany(
     recordSet(world, view, call, key, value, storing, errorOf(error, keyIn(view, key)));
 }
 
-export async function invalidate(world: World, drawn: Caller & { key: string }, kind: Kind, view = world.view(drawn.cache, drawn.depth, [drawn.key])): Promise<void> {
+export async function invalidate(
+  world: World,
+  drawn: Caller & { key: string },
+  kind: Kind,
+  view = world.view(drawn.cache, drawn.depth, [drawn.key]),
+): Promise<void> {
   const { key } = drawn;
   const { call, result, error } = await world.call(view, [key], () => view.cache[kind](keyIn(view, key)));
   assertExcused(call, kind, error);

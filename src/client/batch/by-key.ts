@@ -19,6 +19,7 @@ export function asMap(given: unknown, keyOf = batchKeyOf): Map<string, unknown> 
   const isObject = typeof given === 'object' && given !== null && !Array.isArray(given);
   if (!isObject) return undefined;
   const values = new Map<string, unknown>();
-  for (const [key, value] of types.isMap(given) ? given : Object.entries(given)) values.set(keyOf(key), value);
+  for (const [key, value] of types.isMap(given) ? given : Object.entries(given))
+    values.set(keyOf(key), value);
   return values;
 }

@@ -1,4 +1,11 @@
-import { ClientError, httpStatusOf, LoadShed, processWideSymbol, recognizeProcessWide, statusCodeOf } from '../../engines/index.js';
+import {
+  ClientError,
+  httpStatusOf,
+  LoadShed,
+  processWideSymbol,
+  recognizeProcessWide,
+  statusCodeOf,
+} from '../../engines/index.js';
 import { throwIfAborted } from '../load/abort-callers.js';
 
 /** The maximum number of keys that the message lists. */

@@ -40,7 +40,7 @@ const LOADER_NAMES = ['load', 'loadMany'] as const;
  *
  * @throws {ClientOptionsError} If there is no loader.
  */
-export function partOptionsOf(options: DefinitionOptions<never, never> | undefined): PartOptions {
+export function partOptionsOf(options: DefinitionOptions | undefined): PartOptions {
   const given = LOADER_NAMES.filter((name) => options?.[name] !== undefined);
   const problems = given
     .filter((name) => typeof options?.[name] !== 'function')

@@ -16,7 +16,10 @@ function setUp(t: TestContext, options: CacheOptions = {}) {
   t.onTestFinished(() => cache.close());
   const rows = new Map([7n, 8n, 9n].map((id) => [id, { id, team: Number(id % 2n), name: `user ${id}` }]));
   const queries: unknown[] = [];
-  const load = async (id: bigint): Promise<User | undefined> => (queries.push(id), rows.get(id));
+  const load = async (id: bigint): Promise<User | undefined> => {
+    queries.push(id);
+    return rows.get(id);
+  };
   const loadMany = async (ids: readonly bigint[]): Promise<Map<bigint, User>> => {
     queries.push(ids);
     return new Map([...rows].filter(([id]) => ids.includes(id)));
@@ -133,12 +136,15 @@ test('the types of a definition are inferred from its loader', (t) => {
 test('without loadMany, each ID counts against the limit, and a batch that is shed says so', async (t) => {
   const { cache, load, loadMany } = setUp(t, { groups: { default: { cap: 1, maxQueued: 0 } } });
   const isShed = (values: unknown[]) => (error: unknown) => {
-    assert.ok(error instanceof KeysFailed && error instanceof LoadShed);
-    assert.deepEqual([error.code, error.group, error.values], ['LOAD_SHED', 'default', values]);
+    assert.ok(error instanceof KeysFailed);
+    assert.deepEqual([error.code, error.values], ['LOAD_SHED', values]);
+    assert.equal(error instanceof LoadShed && Object(error).group, 'default');
     return true;
   };
   let finish = (): void => {};
-  const slow = cache.define('slow:', { load: (id: number) => new Promise((done) => (finish = () => done(id))) });
+  const slow = cache.define('slow:', {
+    load: (id: number) => new Promise((done) => (finish = () => done(id))),
+  });
   const both = slow.getMany([1, 2]);
   while (cache.stats().loads === 0) await new Promise(setImmediate);
   await assert.rejects(cache.define('a:', { loadMany }).getMany([7n, 8n]), isShed([undefined, undefined]));

@@ -29,7 +29,16 @@ import { ClientError, type Engine } from '../../engines/index.js';
  * invalidation. `set`, `delete` and `expire` resolve to a boolean. For `delete` and `expire`, the boolean says whether
  * the key had an entry. A `set` or an increment that is replaced by a later write resolves to true.
  */
-export type WriteKind = 'set' | 'delete' | 'expire' | 'begin' | 'fill' | 'increment' | 'increment if present' | 'retry' | 'other';
+export type WriteKind =
+  | 'set'
+  | 'delete'
+  | 'expire'
+  | 'begin'
+  | 'fill'
+  | 'increment'
+  | 'increment if present'
+  | 'retry'
+  | 'other';
 
 /**
  * If a read is waiting for a write, that write is protected from being replaced. The protection applies only while the

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'vitest';
 import { AdapterApi } from '../adapter-api.js';
-import { type CacheOptions, CacheMemory, createCache } from '../index.js';
+import { CacheMemory, type CacheOptions, createCache } from '../index.js';
 
 function open(t: TestContext, options: CacheOptions = {}) {
   const cache = createCache({ memory: { maxBytes: '4mb' }, near: { maxBytes: '1mb' }, ...options });

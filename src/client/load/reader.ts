@@ -169,11 +169,12 @@ export class Reader {
     return hit;
   }
 
-  getOrLoadMany(
-    keys: readonly Key[],
-    loader: LoaderOfMany<unknown, unknown, Key>,
+  getOrLoadMany<K extends Key>(
+    keys: readonly K[],
+    given: LoaderOfMany<unknown, unknown, K>,
     options: ReadOptions | undefined,
   ): Promise<unknown[]> {
+    const loader = given as LoaderOfMany<unknown, unknown, Key>;
     if (this.#tracing.isOn)
       return this.#trace('getOrLoadMany', keys, this.#getOrLoadMany, keys, loader, options);
     return this.#getOrLoadMany(this.#count, keys, loader, options);

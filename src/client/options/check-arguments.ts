@@ -69,7 +69,9 @@ export function checkHasNoTtl(method: string, rest: readonly unknown[]): void {
 
 /** The string 'false' from an environment variable would otherwise leave the cache switched on. */
 export function checkEnabled(enabled: boolean): boolean {
-  return typeof enabled === 'boolean' ? enabled : throwInvalid(`enabled must be a boolean, but is ${shown(enabled)}.`);
+  return typeof enabled === 'boolean'
+    ? enabled
+    : throwInvalid(`enabled must be a boolean, but is ${shown(enabled)}.`);
 }
 
 export function checkIncrement(by: number): void {

@@ -13,10 +13,11 @@
  *
  * Registered classes and the entities of TypeORM have the same ID in all processes, and need not be learned.
  */
-import { ValueProblem } from './unstorable.js';
+
 import { createHash, randomBytes } from 'node:crypto';
 import { ClientError, processWide, shown } from '../../engines/index.js';
 import { classIdsIn } from './marks.js';
+import { ValueProblem } from './unstorable.js';
 
 /** An instance with more fields is a dictionary, whose fields are not checked. */
 const MAX_FIELDS = 1_000;

@@ -13,7 +13,6 @@
  * A value that the schema of a part rejects is treated as missing too, whoever stored it.
  */
 
-import { ValueProblem } from './unstorable.js';
 import { type BoundedMap, isUint8Array } from '../../base/index.js';
 import {
   type Answer,
@@ -51,6 +50,7 @@ import { fits, mismatchOf, type Schema } from './schema.js';
 import { structuredSerializer } from './structured-serializer.js';
 import { writeStructured } from './structured-writer.js';
 import type { TagRoom } from './tag-room.js';
+import { ValueProblem } from './unstorable.js';
 import type { ValueLosses } from './value-losses.js';
 
 /** How one cache encodes and decodes its values. */

@@ -174,7 +174,8 @@ export class Counters implements WaitingIncrements {
           mustExist: options.ifMissing !== 'start',
         });
         // A load in progress may have read its count before the write that this call reports.
-        if (last === undefined && options.ifMissing === 'skip') await dispatcher.engine.remove(name, deadlineMs);
+        if (last === undefined && options.ifMissing === 'skip')
+          await dispatcher.engine.remove(name, deadlineMs);
         return last;
       } catch (error) {
         if (!isEncoded || !isNotAnInteger(error) || conversions === MAX_CONVERSIONS) throw error;

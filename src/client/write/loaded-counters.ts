@@ -29,7 +29,10 @@ export async function incrementOrLoad(
   };
   let sum = await add();
   for (let loads = 1; sum === undefined; loads++) {
-    const loaded = checkCount(key, await reader.getOrLoad(key, async () => checkCount(key, await load()), options));
+    const loaded = checkCount(
+      key,
+      await reader.getOrLoad(key, async () => checkCount(key, await load()), options),
+    );
     sum = await add();
     if (outcome === 'bypass' || loads === MAX_LOADS) sum ??= loaded + by;
   }

@@ -57,7 +57,8 @@ export const leaseCommands = [
     categories: ['keyspace', 'string'],
     since: '0.1.0',
     summary: 'Adds to a counter, which starts again from 0 if it is stale.',
-    syntax: 'key increment [XX] [PX milliseconds] [ENCODED] [DECODED value integer] [TAGS count tag [tag ...]]',
+    syntax:
+      'key increment [XX] [PX milliseconds] [ENCODED] [DECODED value integer] [TAGS count tag [tag ...]]',
   },
   {
     name: 'lease.del',

@@ -20,7 +20,7 @@ export const counterHandlers = {
     const ref = locateKey(session, request, 1);
     if (isCollection(session, ref)) return out.error(errors.wrongType);
     const sum = incrementCounter(node.store, node.leases.table, db, block, starts[1], lengths[1], increment);
-    if (sum === 'missing') return out.null();
+    if (sum === 'missing') return out.nil();
     if (sum === 'not an integer') return out.error(errors.notInteger);
     if (sum === 'too large') return refuse(session, request, 1);
     changed(session, request, 1);
