@@ -24,6 +24,7 @@ function figures(times, { failures = 0, load = undefined, hot = [], failover = n
       requests: 110 * times,
       failures,
       priceChanges: times,
+      stalePrices: { seen: 0 },
       latencies,
     },
     load,
@@ -63,7 +64,7 @@ describe('the status', () => {
     const text = statusLines({ ...figures(3), cacheUrls }, undefined, 1, { columns: 80, color: false }).join(
       '\n',
     );
-    assert.match(text, /no network\n.*redis:\/\/127\.0\.0\.1:27300 and 5 more\n.*queries saved\n/);
+    assert.match(text, /read often\n.*redis:\/\/127\.0\.0\.1:27300 and 5 more\n.*queries saved\n/);
   });
 
   it('shows who answers the reads of a famous product', () => {

@@ -87,6 +87,9 @@ test('load durations are a histogram', async () => {
   const found = await lines(register, 'load_duration_seconds');
   assert.equal(found.at(-3), 'load_duration_seconds_bucket{cache="",le="+Inf"} 1');
   assert.equal(found.at(-1), 'load_duration_seconds_count{cache=""} 1');
+  await cache.define('user:', { load: (id: number) => id, name: 'users' }).get(7);
+  const [last] = (await lines(register, 'load_duration_seconds')).slice(-1);
+  assert.equal(last, 'load_duration_seconds_count{cache="",part="users"} 1');
   await cache.close();
 });
 

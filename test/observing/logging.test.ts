@@ -5,6 +5,7 @@ import type { Socket } from 'node:net';
 import { Writable } from 'node:stream';
 import { pino } from 'pino';
 import { afterAll, beforeAll, type TestContext, test, vi } from 'vitest';
+import { z } from 'zod';
 import { CacheMemory, type CacheOptions, createCache, jsonSerializer } from '#layers/client';
 import { eventually } from '../harness/eventually.js';
 import { freePort } from '../harness/ports.js';
@@ -117,8 +118,18 @@ test('a value that cannot be decoded is not quoted, and its key cannot forge a l
   await writer.close();
   await cache.get(key);
   assert.deepEqual(lines, [
-    String.raw`warn The cache operation 'read' failed for "a\"\n[nuthatch] forged". The serializer could not encode or decode a value, or a schema rejected it.`,
+    String.raw`warn The cache operation 'read' failed for "a\"\n[nuthatch] forged". The stored value of 'a"\n[nuthatch] forged' is treated as missing, because the json serializer cannot decode it: Its error may quote the value, so only the cacheError event has it.`,
   ]);
+});
+
+test('the line about a rejected value names the cause and the field, but not the value', async (t) => {
+  const schema = z.object({ user: z.object({ pin: z.number({ error: ({ input }) => `It is ${input}.` }) }) });
+  const [checked, plain] = [loggedCache(t, { memory }), loggedCache(t, { memory })];
+  await assert.rejects(checked.cache.part('a:', { schema }).set('1', { user: { pin: 'hunter2' as never } }));
+  await assert.rejects(plain.cache.set('b', { user: { pin: () => 'hunter2' } }));
+  assert.match(checked.lines[0], /the schema rejects it\. Its first issue concerns the property user\.pin/);
+  assert.match(plain.lines[0], /user\.pin is a function, which cannot be stored/);
+  assert.doesNotMatch([...checked.lines, ...plain.lines].join(), /hunter2/);
 });
 
 test("a loader's error is logged only if no caller receives it, without passwords and parameters", async (t) => {

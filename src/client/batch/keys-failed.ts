@@ -6,7 +6,6 @@ import {
   recognizeProcessWide,
   statusCodeOf,
 } from '../../engines/index.js';
-import { throwIfAborted } from '../load/abort-callers.js';
 
 /** The maximum number of keys that the message lists. */
 const MAX_NAMED = 3;
@@ -82,7 +81,7 @@ export function valuesOrThrow<T>(
   signal: AbortSignal | undefined,
 ): T[] {
   if (errors.size === 0) return values;
-  throwIfAborted(signal);
+  if (signal?.aborted) throw signal.reason;
   const areShed = [...errors.values()].every((error) => error instanceof LoadShed);
   throw new (areShed ? KeysShed : KeysFailed)(errors, values);
 }

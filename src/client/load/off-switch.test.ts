@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { type TestContext, test } from 'vitest';
 import { AdapterApi } from '../adapter-api.js';
 import { CacheMemory, type CacheOptions, createCache } from '../index.js';
@@ -40,7 +41,7 @@ test('a part is switched off by its prefix, whichever object reads its keys', as
 test('a cache that starts switched off keeps to its limit, and to the records of its adapters', async (t) => {
   const cache = open(t, { enabled: false, groups: { default: { cap: 2 } } });
   const keys = ['a', 'b', 'c', 'd', 'e'];
-  await Promise.all(keys.map((key) => cache.getOrLoad(key, () => new Promise(setImmediate))));
+  await Promise.all(keys.map((key) => cache.getOrLoad(key, () => nextTurn(1))));
   const { around, groups } = cache.stats();
   assert.deepEqual([around, groups['default'].peakRunning], [5, 2]);
   const records = new AdapterApi(cache).partForRecords('records:');
@@ -49,7 +50,7 @@ test('a cache that starts switched off keeps to its limit, and to the records of
 });
 
 test('a string from the environment is not taken for a boolean', (t) => {
-  const message = /enabled must be a boolean, but is 'false'/;
+  const message = /enabled must be a boolean, but is "false"/;
   const enabled = 'false' as never;
   assert.throws(() => open(t, { enabled }), message);
   assert.throws(() => open(t).part('a:', { enabled }), message);

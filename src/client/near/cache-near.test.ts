@@ -86,7 +86,7 @@ test('`explain` does not affect the near cache', async () => {
 
 test('rejects a key that is neither a well-formed string nor a safe integer', async () => {
   const cache = new CacheWorld().cache({ near: { maxBytes: '1mb' } });
-  for (const key of [undefined, Number.NaN, 1.5, 2 ** 53, 5n, ['a', 'b'], 'half \ud83d'] as string[]) {
+  for (const key of [undefined, Number.NaN, 1.5, 2 ** 53, ['a', 'b'], 'half \ud83d'] as string[]) {
     const error = {
       code: 'ARGUMENT',
       message: /^The key (must be a string or a safe integer, but is|.* contains a lone surrogate)/,

@@ -33,7 +33,7 @@ test('concurrent increments of a missing counter share one load, and none is los
 
 test('a counter that cannot be stored is loaded once, and one that is no integer is refused', async (t) => {
   const cache = open(t);
-  await assert.rejects(cache.increment('a', 1, { ifMissing: () => '7' as never }), /is '7'\. Convert it/);
+  await assert.rejects(cache.increment('a', 1, { ifMissing: () => '7' as never }), /is "7"\. Convert it/);
   await assert.rejects(cache.increment('a', 1, { ifMissing: 'load' as never }), { code: 'OPTIONS' });
   cache.enabled = false;
   assert.equal(await cache.increment('b', 1, { ifMissing: () => 7 }), 8);
