@@ -1,6 +1,8 @@
 /** How long a read waits for the loads of other processes. Redis wakes it at each renewal of a load lease, and a node does not. */
 import assert from 'node:assert/strict';
+import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { inspect } from 'node:util';
 import { afterAll, beforeAll, describe, test } from 'vitest';
 import { type Cache, type CacheOptions, createCache, type Outcome } from '#layers/client';
 import { missingRedis } from '../harness/servers.js';
@@ -37,12 +39,24 @@ for (const [name, start, skip] of engines) {
 
     async function checkOneLoad(key: string, reader: Cache): Promise<void> {
       const loader = await open();
+      const log: string[] = [];
+      const startMs = performance.now();
+      const note = (text: string) => log.push(`${Math.round(performance.now() - startMs)} ms: ${text}`);
+      for (const [role, cache] of Object.entries({ loader, reader }))
+        for (const event of ['cacheError', 'reachable', 'refused', 'invalidate', 'load'] as const)
+          cache.on(event, (details) => note(`${role}: ${event} ${inspect(details)}`));
+      const stalls = monitorEventLoopDelay();
+      stalls.enable();
       let waiting: Promise<string> | undefined;
       await loader.getOrLoad(key, () => {
-        waiting = reader.getOrLoad(key, () => 'a second load');
+        waiting = reader.getOrLoad(key, () => 'a second load', { onOutcome: note });
         return sleep(SLOW_MS, 'the first load');
       });
-      assert.equal(await waiting, 'the first load');
+      const value = await waiting;
+      stalls.disable();
+      note(`the longest stall took ${stalls.max / 1e6} ms`);
+      note(JSON.stringify({ loader: loader.stats(), reader: reader.stats() }));
+      assert.equal(value, 'the first load', log.join('\n'));
     }
 
     test('a slow load runs once', async () => checkOneLoad('missing', await open()));

@@ -228,7 +228,7 @@ function recordPeek(
           entry.isStale === (peeked.state === 'stale') &&
           (known === undefined || String(known) === String(entry.tags.map(shownTag).sort()));
   });
-  const text = `peek returned ${peeked === undefined ? 'nothing' : `${value}, ${peeked.state}`}`;
+  const text = `peek returned ${peeked === undefined ? 'nothing' : `${value}, ${peeked.state}`}${known === undefined ? '' : `, with the tags ${JSON.stringify(known)}`}`;
   world.record(key, { ...call, text, isRead: true, step });
 }
 

@@ -67,6 +67,7 @@ import { TagKeys } from './tags/tag-keys.js';
 import {
   type AskedTags,
   type AskScript,
+  isUntagged,
   TaggedReads,
   tagArguments,
   tagHeaderIn,
@@ -255,7 +256,7 @@ export class RedisDriver implements Engine {
       }
       if (status === 'failed' && answer.error.includes(TAGS_MARK))
         return this.#checkFailure(key, mode, endMs, handler, answer);
-      // The script answers only if the value has no tags, or has those that were checked. An error does not share them.
+      // The script answers only if the value has the tags that were checked. An error does not share them.
       const names =
         tags === undefined || status === 'failed' ? NO_TAGS : this.#tagged.namesIn(tags.header, key, mode);
       return handler.onAnswer(withTags(answer, names, tags?.stamp ?? answer.stamp));
@@ -264,6 +265,10 @@ export class RedisDriver implements Engine {
     const failed = (error: unknown): R | Promise<R> => {
       const header = tagHeaderIn(error);
       if (header !== undefined) return this.#tagged.read(header, key, mode, endMs, handler);
+      if (isUntagged(error)) {
+        this.#tagged.forget(key);
+        return this.#askScript(key, mode, leftMs(endMs, this.#parts.time), handler, undefined, verdict);
+      }
       const doubt = doubtIn(error);
       if (doubt !== undefined)
         return this.history.judge(key, doubt, endMs).then(

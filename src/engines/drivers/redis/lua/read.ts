@@ -32,6 +32,7 @@ export const readScript = luaScript(
   `
 if alien then return alien end
 local mode, token, leaseMs = ARGV[1], ARGV[2], tonumber(ARGV[3])
+if #ARGV > 4 and tags == '' and kind ~= '-' then return redis.error_reply('UNTAGGED The value has no tags.') end
 `,
   compareTags(4),
   serverHistory,

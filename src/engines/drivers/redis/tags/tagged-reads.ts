@@ -161,6 +161,11 @@ export function tagHeaderIn(error: unknown): string | undefined {
     : undefined;
 }
 
+/** Returns true if the read script was given a comparison of tags, but the value has been replaced by one without tags. */
+export function isUntagged(error: unknown): boolean {
+  return error instanceof ReplyFailure && error.replyCode === 'UNTAGGED';
+}
+
 /**
  * Converts a comparison to the arguments of apply-tag-changes.ts. Infinity cannot be passed to a script, so it is sent
  * as 'gone'.
