@@ -38,12 +38,11 @@ export function incrementCounter(
   length: number,
   increment: Increment,
 ): IncrementOutcome {
-  const { by, expiry, tags, isEncoded = false } = increment;
+  const { by, expiry, tags } = increment;
   const ref = store.find(db, key, at, length);
   const isNew = ref === 0 || store.isAbsent(ref) || store.isStale(ref);
   if (isNew && increment.mustExist) return 'missing';
-  const isConverted = !isNew && isEncoded && store.loadMs(ref) > 0;
-  const count = isNew ? 0 : isConverted ? decodedCount(store, ref, increment) : storedCount(store, ref);
+  const count = isNew ? 0 : countOf(store, ref, increment);
   const sum = count + by;
   if (!Number.isSafeInteger(count) || !Number.isSafeInteger(sum)) return 'not an integer';
   const text = String(sum);
@@ -69,7 +68,8 @@ export function incrementCounter(
 }
 
 /** NaN if the value is not an integer. */
-function storedCount(store: Store, ref: Ref): number {
+function countOf(store: Store, ref: Ref, increment: Increment): number {
+  if (increment.isEncoded && store.loadMs(ref) > 0) return decodedCount(store, ref, increment);
   const length = store.valueLength(ref);
   if (length > MAX_DIGITS) return Number.NaN;
   store.copyValue(ref, 0, length, digits, 0);
