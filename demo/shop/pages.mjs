@@ -1,6 +1,8 @@
 /** The HTML pages of the shop. Its pictures are areas of colour. */
+
 import { comparisonCards } from './comparison-cards.mjs';
 import { escaped, price } from './html.mjs';
+import { SEARCH_SIZE } from './queries.mjs';
 
 /** @typedef {import('./queries.mjs').Card} Card */
 /** @typedef {{ title: string, body: string, searched?: string }} Page */
@@ -51,9 +53,13 @@ export function searchPage(prefix, products) {
   if (prefix === '')
     return { title: 'Search', body: '<h2>Search</h2><p>Type the beginning of a name, such as “sun”.</p>' };
   const found = products.length === 0 ? '<p>No paints were found.</p>' : grid(products);
+  const more =
+    products.length < SEARCH_SIZE
+      ? ''
+      : `<p>These are the first ${SEARCH_SIZE}. Type more of the name to find others.</p>`;
   return {
     title: prefix,
-    body: `<h2>Paints that begin with “${escaped(prefix)}”</h2>${found}`,
+    body: `<h2>Paints that begin with “${escaped(prefix)}”</h2>${found}${more}`,
     searched: prefix,
   };
 }
@@ -119,7 +125,7 @@ const STYLE = `
 header{display:flex;flex-wrap:wrap;gap:.6rem 1rem;align-items:center;padding:.75rem 1.5rem;border-bottom:1px solid #8884}
 header div{margin-right:auto}header p{margin:0;font-size:.85rem;opacity:.75}header form{display:flex;gap:.4rem}header input{min-width:0}
 .dashboard{padding:.35rem .8rem;border-radius:.4rem;background:var(--near);color:#fff;font-weight:600;text-decoration:none}
-h1{font-size:1.25rem;line-height:1.2;margin:0}h1 a{text-decoration:none}h2{font-size:1.4rem;margin:.5rem 0}main{max-width:70rem;margin:0 auto;padding:1rem 1.5rem}
+h1{font-size:1.25rem;line-height:1.2;margin:0}h1 a{text-decoration:none}h2{overflow-wrap:anywhere;font-size:1.4rem;margin:.5rem 0}main{max-width:70rem;margin:0 auto;padding:1rem 1.5rem}
 input,button{font:inherit;padding:.3rem .6rem;border:1px solid #8888;border-radius:.4rem}button{cursor:pointer}
 .grid{display:grid;grid-template-columns:repeat(auto-fill,minmax(min(10rem,40vw),1fr));gap:1rem;margin:1rem 0}
 .tile{display:block;text-decoration:none;border:1px solid #8883;border-radius:.6rem;padding:.6rem}.tile:hover{border-color:#888}
@@ -177,7 +183,7 @@ async function show() {
       link.textContent = name;
       text.textContent = isHot
         ? nearPerSecond + ' reads per second from the near cache, and ' + remotePerSecond + ' from the cache server'
-        : 'the cache server answers all its reads';
+        : 'it gets most of the requests';
     }
   } catch { document.getElementById('stopped').hidden = false; }
   setTimeout(show, 1000);
@@ -186,6 +192,7 @@ show();`;
 
 /** Runs in the browser: sends the new price, then reads the page's product again. */
 const CHANGE = `
+document.getElementById('change').oninput = (event) => { event.target.form.querySelector('output').textContent = ''; };
 document.getElementById('change').onsubmit = async (event) => {
   event.preventDefault();
   const form = event.target;

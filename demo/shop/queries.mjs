@@ -8,18 +8,18 @@ import { Latencies } from './latencies.mjs';
 
 /** Products on a page of a category. */
 const PAGE_SIZE = 24;
-const SEARCH_SIZE = 24;
+export const SEARCH_SIZE = 24;
 /** Reviews on a product's page. */
 const REVIEWS_SHOWN = 3;
 
 /**
- * @typedef {{ id: number, name: string, hex: string, priceCents: number, stars: number | null, reviews: number }} Card
+ * @typedef {{ id: number, name: string, hex: string, priceCents: number, version: string, stars: number | null, reviews: number }} Card
  * @typedef {{ slug: string, name: string }} CategoryName
  * @typedef {CategoryName & { products: number, colors: string[] }} Category
  * @typedef {{ stars: number, author: string, text: string }} Review
  * @typedef {Card & { category: CategoryName, tins: number, latest: Review[] }} Product
  * @typedef {{ category: CategoryName, page: number, pages: number, products: Card[] }} CategoryPage
- * @typedef {{ id: number, priceCents: number, previousCents: number }} PriceChange
+ * @typedef {{ id: number, priceCents: number, previousVersion: string }} PriceChange
  */
 
 export class Queries {
@@ -50,7 +50,11 @@ export class Queries {
 
   /** @param {string} prefix @returns {Promise<Card[]>} */
   async search(prefix) {
-    const pattern = `${prefix.toLowerCase().replace(/[\\%_]/g, '\\$&')}%`;
+    // Names have both kinds of apostrophes.
+    const pattern = `${prefix
+      .toLowerCase()
+      .replace(/[\\%_]/g, '\\$&')
+      .replace(/['’]/g, '_')}%`;
     return this.#read(SEARCH, [pattern, SEARCH_SIZE]);
   }
 
@@ -96,16 +100,16 @@ export class Queries {
 
 const CHANGE_PRICE = `
   UPDATE paint_shop.products p SET price_cents = $2
-  FROM (SELECT price_cents FROM paint_shop.products WHERE id = $1 FOR UPDATE) previous
+  FROM (SELECT xmin::text AS version FROM paint_shop.products WHERE id = $1 FOR UPDATE) previous
   WHERE p.id = $1
-  RETURNING p.id, p.price_cents AS "priceCents", previous.price_cents AS "previousCents"`;
+  RETURNING p.id, p.price_cents AS "priceCents", previous.version AS "previousVersion"`;
 
 const RATED = `
   SELECT product_id, count(*)::int AS reviews, round(avg(stars), 2)::float8 AS stars, sum(stars)::int AS total_stars
   FROM paint_shop.reviews GROUP BY product_id`;
 
 const PRODUCT = `
-  SELECT p.id, p.name, p.hex, p.price_cents AS "priceCents",
+  SELECT p.id, p.name, p.hex, p.price_cents AS "priceCents", p.xmin::text AS version,
          json_build_object('slug', c.slug, 'name', c.name) AS category,
          s.tins, r.stars, r.reviews, latest.list AS latest
   FROM paint_shop.products p
@@ -123,7 +127,7 @@ const PRODUCT = `
 
 /** Sorted by the mean of the stars. With few reviews it is drawn towards 3.6. */
 const CATEGORY_PAGE = `
-  SELECT p.id, p.name, p.hex, p.price_cents AS "priceCents", r.stars, coalesce(r.reviews, 0) AS reviews,
+  SELECT p.id, p.name, p.hex, p.price_cents AS "priceCents", p.xmin::text AS version, r.stars, coalesce(r.reviews, 0) AS reviews,
          c.name AS category, count(*) OVER ()::int AS total
   FROM paint_shop.categories c
   JOIN paint_shop.products p ON p.category_id = c.id
@@ -133,7 +137,7 @@ const CATEGORY_PAGE = `
   LIMIT $2 OFFSET $3`;
 
 const SEARCH = `
-  SELECT p.id, p.name, p.hex, p.price_cents AS "priceCents", r.stars, r.reviews
+  SELECT p.id, p.name, p.hex, p.price_cents AS "priceCents", p.xmin::text AS version, r.stars, r.reviews
   FROM paint_shop.products p
   CROSS JOIN LATERAL (
     SELECT count(*)::int AS reviews, round(avg(stars), 2)::float8 AS stars

@@ -106,7 +106,7 @@ export async function startShop(catalog, comparisons, figures, { port, dashboard
 
   /** @param {import('node:http').IncomingMessage} request @returns {Promise<Answer>} */
   async function route(request) {
-    if (!URL.canParse(request.url ?? '/', shop.url)) throw new URIError();
+    if (!URL.canParse(request.url ?? '/', shop.url) || request.url?.includes('%00')) throw new URIError();
     const url = new URL(request.url ?? '/', shop.url);
     const [, first, second, third, ...more] = url.pathname.split('/');
     const isGet = request.method === 'GET' || request.method === 'HEAD';
@@ -183,7 +183,6 @@ export async function startShop(catalog, comparisons, figures, { port, dashboard
   /** @param {number} id @param {string} body @returns {Promise<Answer>} */
   async function changePrice(id, body) {
     const priceCents = Math.round(priceOf(body) * 100);
-    shop.stalePrices.changing(id, priceCents);
     try {
       const change = await catalog.changePrice(id, priceCents);
       if (change === undefined) throw new HttpError(404, `There is no product ${id}.`);

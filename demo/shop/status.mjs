@@ -146,7 +146,7 @@ function failedText({ failed, requests }) {
 function famousText({ isHot, nearPerSecond, remotePerSecond }, server) {
   return isHot
     ? `: ${count(nearPerSecond)} reads/s from the near cache, ${count(remotePerSecond)}/s from ${server}`
-    : `: ${server} answers all its reads`;
+    : ': it gets most of the requests';
 }
 
 /** Where the reads since `before` came from. @param {Figures} figures @param {Figures | undefined} before */

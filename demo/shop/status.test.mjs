@@ -71,7 +71,7 @@ describe('the status', () => {
     const load = { famous: { id: 7, name: 'Sea Foam' } };
     const lineWith = (hot) =>
       statusLines(figures(1, { load, hot }), undefined, 1, plain).find((line) => line.includes('famous'));
-    assert.equal(lineWith([]), '  famous    Sea Foam: the node answers all its reads');
+    assert.equal(lineWith([]), '  famous    Sea Foam: it gets most of the requests');
     const hot = { key: 'product:7', hotMs: 1, nearPerSecond: 79.6, remotePerSecond: 1.2 };
     assert.equal(lineWith([hot]), '  famous    Sea Foam: 80 reads/s from the near cache, 1/s from the node');
   });

@@ -511,10 +511,20 @@ export class Cache<V = unknown, K extends number | bigint = unknown extends V ? 
       const name = nameOf(this.#prefix, key);
       checkIncrement(by);
       const resolved = resolveIncrement(options, this.#defaults, this.#core.tagRoom);
-      const add = (): Promise<number | undefined> => this.#core.counters.increment(name, by, resolved);
-      const load = options?.ifMissing;
-      if (typeof load !== 'function') return add();
-      return incrementOrLoad(this.#reader, keyAsString(key), by, resolved, load, add);
+      const ifMissing = options?.ifMissing;
+      if (typeof ifMissing === 'function')
+        return incrementOrLoad(
+          this.#core,
+          this.#reader,
+          { name, key: keyAsString(key) },
+          by,
+          resolved,
+          ifMissing,
+        );
+      // The write that this call reports may never be committed.
+      if (ifMissing === 'skip' && transactionFor(this.#defaults) !== undefined)
+        return this.delete(keyAsString(key)).then(() => undefined);
+      return this.#core.counters.increment(name, by, resolved);
     });
   }
 
@@ -639,7 +649,8 @@ export class Cache<V = unknown, K extends number | bigint = unknown extends V ? 
    */
   define<I extends Id, T>(
     prefix: string,
-    options: DefinitionOptions<I, T> & Required<Pick<DefinitionOptions<I, T>, 'load'>>,
+    options: DefinitionOptions<I, T> &
+      Required<Pick<DefinitionOptions<I, T>, 'load'>> & { readonly loadMany?: undefined },
   ): Definition<I, T>;
   /**
    * Defines one kind of cached value whose loader takes several IDs. It may leave some of them out, so a read can resolve to
@@ -753,7 +764,12 @@ export class Cache<V = unknown, K extends number | bigint = unknown extends V ? 
     // An async function would await the read, although its caller may be a loader that only prefetches the value.
     const read = (...args: A): Promise<Read<V, T>> => {
       try {
-        return this.#reader.getOrLoad(key(...args), () => load(...args), request) as Promise<Read<V, T>>;
+        const name = key(...args);
+        const loader = (context: LoadContext): T | PromiseLike<T> => {
+          if (key(...args) !== name) (context as Context).addProblem(CHANGED_ARGUMENTS);
+          return load(...args);
+        };
+        return this.#reader.getOrLoad(name, loader, request) as Promise<Read<V, T>>;
       } catch (error) {
         return Promise.reject(error);
       }
@@ -955,6 +971,9 @@ export class Cache<V = unknown, K extends number | bigint = unknown extends V ? 
     }
   }
 }
+
+const CHANGED_ARGUMENTS =
+  'The arguments of a wrapped function no longer had their key when it ran. Pass a new object to each call, instead of changing one.';
 
 /**
  * Extracts `allowPending` from the options. Other arguments are ignored, such as the array index that

@@ -29,6 +29,14 @@ export const counters: Cases = {
     assert.equal(await addIfThere(), 3);
   },
 
+  'an increment removes the load duration, so that no early refresh discards it': async (stage) => {
+    const client = await stage.client();
+    const key = stage.key();
+    await client.fill(key, await client.lease(key), 100, { loadMs: 7 });
+    assert.equal(await add(client, key, 1), 101);
+    assert.equal((await client.read(key, 'look')).loadMs, 0);
+  },
+
   'later increments do not extend the TTL of a counter': async (stage) => {
     const client = await stage.client();
     const key = stage.key();

@@ -79,6 +79,14 @@ for (const [name, start, skip] of [
     }
     assert.deepEqual([loads, ...errors], [cold.length]);
 
+    let countLoads = 0;
+    const ifMissing = (): number => 100 + countLoads++;
+    crowded[0].enabled = false;
+    const counts = await Promise.all(
+      all.flatMap((cache) => numbers(5).map(() => cache.increment('views', 1, { ifMissing }))),
+    );
+    assert.deepEqual([countLoads, counts.sort()], [1, counts.map((_, i) => 101 + i)]);
+
     // Each tag needs a command of its own on Redis, so these are more than the connection has room for.
     const tags = numbers(30).map(String);
     await small[0].set('many tags', 1, { tags });

@@ -216,7 +216,7 @@ export const writeCommands = {
 
 /** A skipped increment finds no counter, and then deletes the key. Another cache may write it in between. */
 function recordSkipped(world: World, call: Call, key: string, isDelayed: boolean): void {
-  const finds = model.reads(({ entry }) => model.counterIn(entry) === undefined);
+  const finds = model.reads(({ entry }) => typeof model.counterIn(entry)?.value !== 'number');
   const operation = { ...call, orderedAt: call.start, isDelayed };
   world.record(key, { ...operation, text: 'increment found no counter', step: finds });
   world.record(key, { ...operation, text: 'increment was skipped', step: model.invalidates('delete') });

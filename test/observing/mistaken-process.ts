@@ -36,7 +36,7 @@ const mistakes: Record<string, (cache: Cache) => unknown> = {
   },
   'an option that invalidations ignore': (cache) => cache.delete('k', { tags: ['users'] } as never),
   'a ttl in seconds': (cache) => cache.set('k', 1, { ttl: 600 }),
-  'keys that were not asked for': (cache) => cache.getOrLoadMany(['user:1'], () => ({ ada: 'Ada' })),
+  'keys that were not asked for': (cache) => cache.getOrLoadMany(['bob', 'Ada'], () => ({ ada: 1, bob: 2 })),
   'a slow query with the default wait': (cache) => querySlowly(cache),
   'an unknown event': (cache) => cache.on('error' as never, () => {}),
 };

@@ -14,7 +14,7 @@ const expected: Record<string, RegExp> = {
   'an option that reads ignore': /^NUTHATCH_IGNORED_OPTION get, getMany and has .*forceFresh.*getOrLoad/,
   'an option that invalidations ignore': /^NUTHATCH_IGNORED_OPTION Invalidations .*option tags/,
   'a ttl in seconds': /^NUTHATCH_TTL_IN_SECONDS .*'600s'/,
-  'keys that were not asked for': /^NUTHATCH_UNASKED_KEYS .*"user:1".*"ada"/,
+  'keys that were not asked for': /^NUTHATCH_UNASKED_KEYS .*"Ada".*"ada"/,
   'a slow query with the default wait': /^NUTHATCH_SLOW_TICKET Several callers have queried 'slow'/,
   'an unknown event': /^NUTHATCH_UNKNOWN_EVENT .*Did you mean 'cacheError'/,
 };

@@ -25,8 +25,8 @@ export interface DefinitionOptions<I extends Id = Id, T = unknown> extends Omit<
     context: Omit<LoadManyContext, 'for'> & { for(id: Id): LoadContext },
   ) => ValuesById<T> | PromiseLike<ValuesById<T>>;
   /**
-   * The tags of all values, or a function that returns the tags of one value. The function is called for each value that is
-   * loaded or written through, except for `null` and `undefined`. Default: none.
+   * The tags of all values, or a function that returns the tags of one value. If the function throws, the value is not
+   * stored. It is called for `null` and `undefined` only if it has a parameter for the ID. Default: none.
    */
   readonly tags?: readonly string[] | ((value: NonNullable<T>, id: I) => readonly string[]);
 }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { expectTypeOf, type TestContext, test } from 'vitest';
 import { z } from 'zod';
-import { type CacheOptions, createCache, KeysFailed, LoadShed } from '../index.js';
+import { type CacheOptions, createCache, KeysFailed, type LoadContext, LoadShed } from '../index.js';
 import { keyOfId } from './ids.js';
 
 interface User {
@@ -78,8 +78,52 @@ test('different IDs never share a key', () => {
   const text = fc.string({ unit: fc.constantFrom('a', '1', '"', '[', ']', ',', '\\', ':'), maxLength: 7 });
   const id = fc.oneof(text, fc.array(text, { maxLength: 2 }));
   const idOf = (key: string): unknown => (/^["[]/.test(key) ? JSON.parse(key) : key);
-  fc.assert(fc.property(id, (one) => assert.deepEqual(idOf(keyOfId(one)), one)));
-  assert.deepEqual([7, 7n, '7', [7, 7n, '7']].map(keyOfId), ['7', '7', '7', '["7","7","7"]']);
+  fc.assert(fc.property(id, (one) => assert.deepEqual(idOf(keyOfId(one, ':')), one)));
+  assert.deepEqual(
+    [7, 7n, '7', [7, 7n, '7']].map((one) => keyOfId(one, ':')),
+    ['7', '7', '7', '["7","7","7"]'],
+  );
+});
+
+test('no ID leads to the key of a definition with a longer prefix', async (t) => {
+  const { cache } = setUp(t);
+  for (const separator of [':', '/', '-']) {
+    const users = cache.define(`user${separator}`, { load: (_id: string) => 'a user' });
+    const tokens = cache.define(`user${separator}token${separator}`, { load: (_id: number) => 'a secret' });
+    assert.deepEqual([await tokens.get(7), await users.get(`token${separator}7`)], ['a secret', 'a user']);
+    assert.equal(users.keyOf('-7'), users.keyOf(-7 as never));
+  }
+});
+
+test('a missing row gets the tags of its ID, and is not stored if they are unknown', async (t) => {
+  const { cache } = setUp(t);
+  let row: { team: number } | undefined;
+  const load = (_id: number, context: LoadContext) => row ?? context.notFound({ ttl: '1m' });
+  const definitions = [
+    cache.define('a:', { load, tags: (_row, id) => [`tenant:${id}`] }),
+    cache.define('b:', { load, tags: ({ team }, id) => [`tenant:${id}`, `team:${team}`] }),
+    cache.define('c:', { load, tags: ({ team }) => [`team:${team}`] }),
+  ];
+  const readAll = () => Promise.all(definitions.map((definition) => definition.get(1)));
+  await readAll();
+  row = { team: 2 };
+  assert.deepEqual(await readAll(), [undefined, row, undefined]);
+  await cache.deleteByTag('tenant:1');
+  assert.deepEqual(await readAll(), [row, row, undefined]);
+});
+
+test('if the function tags throws, only that value is not stored, and no call fails', async (t) => {
+  const { cache, rows, loadMany } = setUp(t);
+  const errors: string[] = [];
+  cache.on('cacheError', ({ error }) => errors.push(error.message));
+  const users = cache.define('user:', {
+    loadMany,
+    tags: ({ id }) => (id === 7n ? assert.fail('no team') : []),
+  });
+  assert.deepEqual(await users.getMany([7n, 8n]), [rows.get(7n), rows.get(8n)]);
+  assert.equal(await users.writeThrough(7n, () => rows.get(7n)), rows.get(7n));
+  assert.deepEqual(await cache.getMany(['user:7', 'user:8']), [undefined, rows.get(8n)]);
+  assert.match(errors.join(), /tags has thrown .*no team/);
 });
 
 test('a loader receives a tuple as it was when the read began, and a batch can name it', async (t) => {
@@ -130,6 +174,9 @@ test('the types of a definition are inferred from its loader', (t) => {
     expectTypeOf(users.get).parameter(0).toEqualTypeOf<bigint>();
     expectTypeOf(users.get).returns.resolves.toEqualTypeOf<User | undefined>();
   }
+  // A single read may share the result of a batch, which may leave it out.
+  const both = cache.define('d:', { load: (id: bigint) => ({ id, team: 1, name: '' }), loadMany });
+  expectTypeOf(both.get).returns.resolves.toEqualTypeOf<User | undefined>();
   assert.equal(one.keyOf('x'), 'a:x');
 });
 
@@ -160,6 +207,16 @@ test('a wrapped function deletes its result by the same arguments', async (t) =>
   assert.equal(await find.delete(7n), true);
   for (const id of [7n, 8n]) await find(id);
   assert.deepEqual(queries, [7n, 8n, 7n]);
+});
+
+test('a wrapped function stores no result for arguments that have changed before it ran', async (t) => {
+  const { cache } = setUp(t);
+  const find = cache.wrap((query: { page: number }) => query.page, { key: ({ page }) => `page:${page}` });
+  const query = { page: 1 };
+  const first = find(query);
+  query.page = 2;
+  await first;
+  assert.equal(await find({ page: 1 }), 1);
 });
 
 test('a bigint is the same key as its digits, and reaches a batch loader as a bigint', async (t) => {

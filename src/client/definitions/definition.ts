@@ -6,6 +6,7 @@ import { valuesOfEach } from '../batch/keys-failed.js';
 import type { Cache } from '../cache.js';
 import { keyAsString } from '../keys/key-names.js';
 import { type LoadManyContext, loadAlone } from '../load/load-batch.js';
+import type { Context } from '../load/load-context.js';
 import type { LoadContext } from '../load/load-request.js';
 import type { LoadOptions, ReadOptions } from '../options/call-options.js';
 import type { Restored } from '../values/restored.js';
@@ -29,6 +30,7 @@ type InvalidationOptions = Pick<LoadOptions, 'allowPending'>;
 export class Definition<I extends Id = Id, T = unknown> {
   readonly #part: Cache;
   readonly #prefix: string;
+  readonly #keyOf: (id: unknown) => string;
   readonly #loadOne: (id: I, context: LoadContext) => unknown;
   readonly #loadMany: DefinitionOptions<I, T>['loadMany'];
   readonly #tagsOf: ((value: NonNullable<T>, id: I) => readonly string[]) | undefined;
@@ -37,6 +39,8 @@ export class Definition<I extends Id = Id, T = unknown> {
   constructor(part: Cache, prefix: string, { load, loadMany, tags }: DefinitionOptions<I, T>) {
     this.#part = part;
     this.#prefix = prefix;
+    const separator = prefix.slice(-1);
+    this.#keyOf = (id) => keyOfId(id, separator);
     this.#loadMany = loadMany;
     this.#tagsOf = typeof tags === 'function' ? tags : undefined;
     if (load === undefined)
@@ -56,7 +60,7 @@ export class Definition<I extends Id = Id, T = unknown> {
    */
   get(id: I, options?: ReadOptions): Promise<Restored<T>> {
     const own = snapshotOfId(id);
-    const value = this.#part.getOrLoad(keyOfId(own), (context) => this.#loadOne(own, context), options);
+    const value = this.#part.getOrLoad(this.#keyOf(own), (context) => this.#loadOne(own, context), options);
     return value as Promise<Restored<T>>;
   }
 
@@ -72,7 +76,7 @@ export class Definition<I extends Id = Id, T = unknown> {
    */
   getMany(ids: readonly I[], options?: ReadOptions): Promise<(Restored<T> | undefined)[]>;
   getMany(ids: readonly I[], options?: ReadOptions): Promise<unknown[]> {
-    const keys = keysOf(ids);
+    const keys = this.#keysOf(ids);
     // A batch counts as one load, so it would let all calls of `load` pass the concurrency limit.
     if (this.#loadMany === undefined && Array.isArray(ids))
       return valuesOfEach(keys, (_, at) => this.get(ids[at], options), options?.signal);
@@ -97,7 +101,7 @@ export class Definition<I extends Id = Id, T = unknown> {
    * await users.delete(7);
    */
   delete(id: I, options?: InvalidationOptions): Promise<boolean> {
-    return this.#part.delete(keyOfId(id), options);
+    return this.#part.delete(this.#keyOf(id), options);
   }
 
   /**
@@ -111,7 +115,7 @@ export class Definition<I extends Id = Id, T = unknown> {
    * await users.deleteMany([7, 8]);
    */
   deleteMany(ids: readonly I[], options?: InvalidationOptions): Promise<number> {
-    return this.#part.deleteMany(keysOf(ids), options);
+    return this.#part.deleteMany(this.#keysOf(ids), options);
   }
 
   /**
@@ -125,7 +129,7 @@ export class Definition<I extends Id = Id, T = unknown> {
    * await users.expire(7);
    */
   expire(id: I, options?: InvalidationOptions): Promise<boolean> {
-    return this.#part.expire(keyOfId(id), options);
+    return this.#part.expire(this.#keyOf(id), options);
   }
 
   /**
@@ -161,7 +165,7 @@ export class Definition<I extends Id = Id, T = unknown> {
     const own = snapshotOfId(id);
     const tagged = async (context: LoadContext<never>): Promise<W> =>
       this.#tagged(await write(context), own, context);
-    return this.#part.writeThrough(keyOfId(own), tagged, options);
+    return this.#part.writeThrough(this.#keyOf(own), tagged, options);
   }
 
   /**
@@ -174,7 +178,7 @@ export class Definition<I extends Id = Id, T = unknown> {
    * console.log(await cache.explain(users.keyOf(7)));
    */
   keyOf(id: I): string {
-    return this.#prefix + keyAsString(keyOfId(id));
+    return this.#prefix + keyAsString(this.#keyOf(id));
   }
 
   /** Set this to false to make the reads of this definition bypass the cache in this process. See `cache.enabled`. */
@@ -188,30 +192,39 @@ export class Definition<I extends Id = Id, T = unknown> {
 
   async #loadBatch(ids: I[], context: LoadManyContext): Promise<Map<string, unknown> | undefined> {
     const contextOf = context.for.bind(context);
-    const withIds = Object.assign(context, { for: (id: Id) => contextOf(keyOfId(id)) });
+    const withIds = Object.assign(context, { for: (id: Id) => contextOf(this.#keyOf(id)) });
     const result = await this.#loadMany?.call(undefined, [...ids], withIds);
     if (result === undefined) return undefined;
-    const values = asMap(result, keyOfId);
+    const values = asMap(result, this.#keyOf);
     if (values === undefined) {
       const message = `loadMany returned ${Array.isArray(result) ? 'an array' : shown(result)}. Return a Map from IDs to values, such as new Map(rows.map((row) => [row.id, row])).`;
       throw new ClientError('ARGUMENT', message);
     }
     for (const id of this.#tagsOf === undefined ? [] : ids) {
-      const key = keyOfId(id);
+      const key = this.#keyOf(id);
       if (!types.isNativeError(values.get(key))) this.#tagged(values.get(key), id, contextOf(key));
     }
     return values;
   }
 
-  #tagged<V>(value: V, id: I, context: Pick<LoadContext, 'tags'>): V {
+  /** A value whose tags are unknown is returned, but not stored. */
+  #tagged<V>(value: V, id: I, given: Pick<LoadContext, 'tags'>): V {
     const tagsOf = this.#tagsOf;
-    if (tagsOf !== undefined && value !== undefined && value !== null)
+    const context = given as Context;
+    const isMissing = value === undefined || value === null;
+    // A missing row has only the tags that follow from its ID.
+    if (tagsOf === undefined || (isMissing && tagsOf.length < 2)) return value;
+    try {
       context.tags = tagsOf(value as unknown as NonNullable<T>, id);
+    } catch (error) {
+      if (isMissing) context.maxTtlMs = 0;
+      else context.addProblem(`The function tags has thrown ${String(error)}.`);
+    }
     return value;
   }
-}
 
-/** Anything but an array is returned unchanged, so that the part rejects it. */
-function keysOf(ids: readonly Id[]): string[] {
-  return Array.isArray(ids) ? Array.from(ids, keyOfId) : (ids as string[]);
+  /** Anything but an array is returned unchanged, so that the part rejects it. */
+  #keysOf(ids: readonly Id[]): string[] {
+    return Array.isArray(ids) ? Array.from(ids, this.#keyOf) : (ids as string[]);
+  }
 }

@@ -5,6 +5,7 @@
  *   'ada'        ada
  *   [3, 'a:b']   ["3","a:b"]
  *   '["3"]'      "[\"3\"]"       A string is quoted if it could be taken for a tuple, or for a quoted string.
+ *   'orders:7'   "orders:7"      So is one with the separator, which could lead to a key of the definition 'user:orders:'.
  */
 import { batchKeyOf } from '../keys/key-names.js';
 
@@ -17,10 +18,18 @@ import { batchKeyOf } from '../keys/key-names.js';
  */
 export type Id = string | number | bigint | readonly (string | number | bigint)[];
 
-/** An invalid ID, or the invalid element of a tuple, is returned unchanged. The cache then rejects it like any invalid key. */
-export function keyOfId(id: unknown): string {
-  if (typeof id === 'string') return id.startsWith('[') || id.startsWith('"') ? JSON.stringify(id) : id;
-  if (!Array.isArray(id)) return batchKeyOf(id);
+/**
+ * An invalid ID, or the invalid element of a tuple, is returned unchanged. The cache then rejects it like any invalid key.
+ *
+ * @param separator The last character of the definition's prefix.
+ */
+export function keyOfId(id: unknown, separator: string): string {
+  if (!Array.isArray(id)) {
+    const key = batchKeyOf(id);
+    const isAmbiguous =
+      typeof key === 'string' && (key[0] === '[' || key[0] === '"' || key.includes(separator));
+    return isAmbiguous ? JSON.stringify(key) : key;
+  }
   const elements = Array.from(id, batchKeyOf);
   const invalidAt = elements.findIndex((element) => typeof element !== 'string');
   return invalidAt < 0 ? JSON.stringify(elements) : elements[invalidAt];

@@ -281,8 +281,7 @@ function checked(result: unknown, keys: readonly string[]): ReadonlyMap<unknown,
   const values = asMap(result);
   const [first = ''] = values?.keys() ?? [];
   if (values !== undefined && typeof first === 'string') {
-    if (values.size > 0 && !keys.some((key) => values.has(key)))
-      checkOtherKeys(keys, [...values.keys()].map(String));
+    checkOtherKeys(keys, values);
     return values;
   }
   const returned = Array.isArray(result) ? 'an array' : shown(result);
@@ -298,11 +297,16 @@ function checked(result: unknown, keys: readonly string[]): ReadonlyMap<unknown,
  * A loader that returns a whole table may rightly lack all of the keys. But if it has the same keys with another prefix or in
  * another case, their values would be lost.
  */
-function checkOtherKeys(asked: readonly string[], returned: readonly string[]): void {
-  const message = `The loader of getOrLoadMany was asked for keys such as ${shown(asked[0])}, but returned only other keys, such as ${shown(returned[0])}. Return the values under the keys that the loader receives.`;
-  if (hasVariantIn(asked, returned) || hasVariantIn(returned, asked))
-    throw new ClientError('ARGUMENT', message);
-  warnOnce({ code: 'UNASKED_KEYS', message });
+function checkOtherKeys(keys: readonly string[], values: ReadonlyMap<unknown, unknown>): void {
+  const missing = keys.filter((key) => !values.has(key));
+  if (missing.length === 0 || values.size === keys.length - missing.length) return;
+  const asked = new Set(keys);
+  const others = [...values.keys()].map(String).filter((key) => !asked.has(key));
+  const lacksAll = missing.length === keys.length;
+  const hasVariant = hasVariantIn(missing, others) || hasVariantIn(others, missing);
+  const message = `The loader of getOrLoadMany was asked for keys such as ${shown(missing[0])}, but returned only other keys, such as ${shown(others[0])}. Return the values under the keys that the loader receives.`;
+  if (lacksAll && hasVariant) throw new ClientError('ARGUMENT', message);
+  if (lacksAll || hasVariant) warnOnce({ code: 'UNASKED_KEYS', message });
 }
 
 function hasVariantIn(keys: readonly string[], others: readonly string[]): boolean {

@@ -81,6 +81,11 @@ export class Context<T = unknown> implements LoadContext<T> {
     };
   }
 
+  /** Keeps the value from being stored, and has the problem reported. */
+  addProblem(problem: string): void {
+    this.#problems.push(problem);
+  }
+
   abort(reason: unknown): void {
     this.#aborted = reason;
     this.#controller?.abort(reason);

@@ -12,9 +12,17 @@ export class OffSwitch {
   readonly exempt = new OwnRecords();
   readonly #prefixes = new Set<string>();
   readonly #lengths = new Set<number>();
+  /** The number of running calls of `switchOnDuring` for each name. */
+  readonly #switchedOn = new Map<string, number>();
+  readonly #drop: (name: string) => void;
+
+  /** @param drop Removes a name from the near cache. */
+  constructor(drop: (name: string) => void) {
+    this.#drop = drop;
+  }
 
   covers(name: string): boolean {
-    if (this.#prefixes.size === 0) return false;
+    if (this.#prefixes.size === 0 || this.#switchedOn.has(name)) return false;
     for (const length of this.#lengths)
       if (this.#prefixes.has(name.slice(0, length))) return !this.exempt.has(name);
     return false;
@@ -34,5 +42,19 @@ export class OffSwitch {
 
   switchOn(prefix: string): void {
     this.#prefixes.delete(prefix);
+  }
+
+  /** Lets the reads of one name use the cache until `work` has finished. */
+  async switchOnDuring(name: string, work: () => Promise<unknown>): Promise<void> {
+    const calls = this.#switchedOn;
+    calls.set(name, (calls.get(name) ?? 0) + 1);
+    try {
+      await work();
+    } finally {
+      const left = (calls.get(name) ?? 0) - 1;
+      if (left > 0) calls.set(name, left);
+      else calls.delete(name);
+      if (this.covers(name)) this.#drop(name);
+    }
   }
 }

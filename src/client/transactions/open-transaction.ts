@@ -20,7 +20,7 @@ import type { ResolvedLoadOptions } from '../options/call-options.js';
 type CollectedChanges = ReturnType<CacheCore['collectChanges']>;
 
 const transactions = processWide('transactions', () => ({
-  context: new AsyncLocalStorage<Transaction>(),
+  context: new AsyncLocalStorage<Transaction | undefined>(),
   count: 0,
 }));
 
@@ -35,6 +35,10 @@ export function transactionFor({
   isQuery,
 }: ResolvedLoadOptions): Transaction | undefined {
   return transactions.count === 0 || isRecord || isQuery ? undefined : currentTransaction();
+}
+
+export function outsideTransaction<T>(work: () => T): T {
+  return transactions.count === 0 ? work() : transactions.context.run(undefined, work);
 }
 
 /** See `Cache.transaction`. */

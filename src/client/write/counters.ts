@@ -123,7 +123,10 @@ export class Counters implements WaitingIncrements {
     };
     const send = (): Promise<Sum> => {
       close();
-      const count = (): Promise<Sum> => this.#send(name, batch, tags);
+      const count = (): Promise<Sum> =>
+        batch.options.ifMissing === 'skip'
+          ? this.#updateCopy(name, batch, tags)
+          : this.#send(name, batch, tags);
       const retry = (dependents: readonly string[]) => this.#retryDelete(name, dependents);
       return dispatcher.marks.write(name, 'delete', dispatcher.deadlineMs, count, retry);
     };
@@ -160,6 +163,16 @@ export class Counters implements WaitingIncrements {
     );
   }
 
+  /** A copy that cannot be incremented is deleted. So is a missing one, because a load in progress may have read the earlier count. */
+  async #updateCopy(name: string, batch: Batch, tags: CounterOptions['tags']): Promise<Sum> {
+    const { dispatcher } = this.#options;
+    const sum = await this.#send(name, batch, tags).catch((error) =>
+      isNotAnInteger(error) ? undefined : Promise.reject(error),
+    );
+    if (sum === undefined) await dispatcher.engine.remove(name, dispatcher.deadlineMs);
+    return sum;
+  }
+
   async #send(name: string, { sum, options }: Batch, tags: CounterOptions['tags']): Promise<Sum> {
     const { codec, dispatcher } = this.#options;
     const { deadlineMs } = dispatcher;
@@ -167,16 +180,12 @@ export class Counters implements WaitingIncrements {
     let decoded: CounterOptions['decoded'];
     for (let conversions = 0; ; conversions++) {
       try {
-        const last = await dispatcher.engine.increment(name, sum, options.ttlMs, deadlineMs, {
+        return await dispatcher.engine.increment(name, sum, options.ttlMs, deadlineMs, {
           tags,
           isEncoded,
           decoded,
           mustExist: options.ifMissing !== 'start',
         });
-        // A load in progress may have read its count before the write that this call reports.
-        if (last === undefined && options.ifMissing === 'skip')
-          await dispatcher.engine.remove(name, deadlineMs);
-        return last;
       } catch (error) {
         if (!isEncoded || !isNotAnInteger(error) || conversions === MAX_CONVERSIONS) throw error;
         const answer = await dispatcher.engine.read(name, 'look', deadlineMs, returnUncounted);

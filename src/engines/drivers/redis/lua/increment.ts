@@ -33,7 +33,7 @@ local count = 0
 if isNew then
   if ARGV[3] == '${UNOPENED_TAGS}' then return redis.error_reply('${UNOPENED_TAGS} tags') end
 elseif ARGV[4] == '1' and load > 0 then
-  count, load = value == ARGV[5] and tonumber(ARGV[6]), 0
+  count = value == ARGV[5] and tonumber(ARGV[6])
 else
   count = (value == '0' or string.find(value, '^%-?[1-9]%d*$')) and tonumber(value)
 end
@@ -47,7 +47,8 @@ if isNew then
 elseif ends == 0 then
   ends, hasOwnLifetime = now + tonumber(ARGV[2]), false
 end
-value = string.format('%.0f', sum)
+-- Without the duration of its load, a counter is not refreshed early, which would discard the increments.
+value, load = string.format('%.0f', sum), 0
 save()
 return sum
 `,
