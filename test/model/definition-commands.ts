@@ -17,7 +17,9 @@ export const useDefinition = command(
   { key, storing, loading, forceFresh: rarely, loader, method },
   (world, drawn) => {
     const parent = world.view(drawn.cache, 0);
-    const { key, part } = inPart(drawn.key);
+    const { key, part: outerPart } = inPart(drawn.key);
+    // An ID with the separator would be quoted, and so have another key than the ordinary commands use.
+    const part = key.slice(0, key.lastIndexOf(':') + 1) || outerPart;
     const define = (load: (context: LoadContext) => unknown) =>
       drawn.loader === 'load'
         ? parent.cache.define(part, { load: (_id: string | number, context) => load(context) })

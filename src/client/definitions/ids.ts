@@ -10,7 +10,8 @@
 import { batchKeyOf } from '../keys/key-names.js';
 
 /**
- * Identifies one value of a definition. It is a string, a safe integer, a bigint, or a tuple of those.
+ * Identifies one value of a definition. It is a string, a safe integer, a bigint, or a tuple of those. In its key, an ID
+ * is quoted if it contains the last character of the prefix, so get keys from `keyOf` instead of building them.
  *
  * @example
  * const members = cache.define('member:', { load: ([team, user]: [number, string]) => db.findMember(team, user) });
