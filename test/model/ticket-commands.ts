@@ -91,9 +91,11 @@ function recordTicket(world: World, view: View, call: Call, ticket: Ticket, { ke
     text: `getOrTicket returned a ticket for ${value}`,
     step(state) {
       const excuse = whyWithoutLease(world, query);
-      if (!mayBeVoid()) return model.beginsLoad(load, excuse)(state);
+      const valid = model.beginsLoad(load, excuse)(state);
+      if (!mayBeVoid()) return valid;
       // A ticket takes an early load lease to check a value that its schema rejects.
-      return model.needsLoad(state) || excuse !== undefined || view.rejectsIntegers ? [state] : [];
+      const isMiss = model.needsLoad(state) || excuse !== undefined || view.rejectsIntegers;
+      return [...(isMiss ? [state] : []), ...(entry?.hasStaleWindow ? valid : [])];
     },
   });
 
@@ -108,7 +110,9 @@ function recordTicket(world: World, view: View, call: Call, ticket: Ticket, { ke
     } = stored;
     mayBeVoid = () => !result && !isTroubled && (entry === undefined || whyVoid(world, query) !== undefined);
     const fills = model.endsLoad(load, () => []);
-    const isRefused = model.reads(({ loads }) => loads.every((other) => other.id !== id));
+    // Like any load that a soft expiry has outdated, a refused ticket may still replace the stale value.
+    const isRefused: model.Step = (state) =>
+      state.loads.some((other) => other.id === id) ? [] : model.endsLoad(load)(state);
     // If the reply was lost, the value may have been stored although the call returned false.
     const step = result ? fills : isTroubled ? model.either(fills, model.abandonsLoad(load)) : isRefused;
     // A void ticket sends nothing, so it does not wait for earlier writes.
