@@ -47,9 +47,14 @@ for (const [name, start, skip] of engines) {
           cache.on(event, (details) => note(`${role}: ${event} ${inspect(details)}`));
       const stalls = monitorEventLoopDelay();
       stalls.enable();
-      let waiting: Promise<string> | undefined;
+      // The reader stands for another process. Inside the loader's async context, its read would outlast that loader, and
+      // the loaders of the concurrent tests would then depend on its key (rule 5 of nested-reads.ts).
+      let onStart = (): void => {};
+      const waiting = new Promise<void>((resolve) => (onStart = resolve)).then(() =>
+        reader.getOrLoad(key, () => 'a second load', { onOutcome: note }),
+      );
       await loader.getOrLoad(key, () => {
-        waiting = reader.getOrLoad(key, () => 'a second load', { onOutcome: note });
+        onStart();
         return sleep(SLOW_MS, 'the first load');
       });
       const value = await waiting;
