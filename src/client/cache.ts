@@ -650,7 +650,8 @@ export class Cache<V = unknown, K extends number | bigint = unknown extends V ? 
   define<I extends Id, T>(
     prefix: string,
     options: DefinitionOptions<I, T> &
-      Required<Pick<DefinitionOptions<I, T>, 'load'>> & { readonly loadMany?: undefined },
+      Required<Pick<DefinitionOptions<I, T>, 'load'>> &
+      Partial<Record<'loadMany', undefined>>,
   ): Definition<I, T>;
   /**
    * Defines one kind of cached value whose loader takes several IDs. It may leave some of them out, so a read can resolve to

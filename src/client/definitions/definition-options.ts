@@ -31,7 +31,8 @@ export interface DefinitionOptions<I extends Id = Id, T = unknown> extends Omit<
   readonly tags?: readonly string[] | ((value: NonNullable<T>, id: I) => readonly string[]);
 }
 
-type ValuesById<T> = ByKey<T | Error | undefined, Id> | undefined;
+/** The type of the keys is open, because a Map that is built from untyped rows has unknown keys. */
+type ValuesById<T> = ByKey<T | Error | undefined, unknown> | undefined;
 
 const LOADER_NAMES = ['load', 'loadMany'] as const;
 
