@@ -25,6 +25,8 @@ export type Id = string | number | bigint | readonly (string | number | bigint)[
  * @param separator The last character of the definition's prefix.
  */
 export function keyOfId(id: unknown, separator: string): string {
+  // No separator is a digit, so a near-cache hit need not pay for the search.
+  if (typeof id === 'number' && id >= 0) return batchKeyOf(id);
   if (!Array.isArray(id)) {
     const key = batchKeyOf(id);
     const isAmbiguous =
