@@ -7,6 +7,7 @@ import type { Cache } from '#layers/client';
 import { keepEverything } from '#src/client/near/working-set.testkit.js';
 import { returnAnswer, silentListener } from '#src/engines/drivers/engine.js';
 import { READING_MS } from '#src/engines/drivers/redis/history/histories.js';
+import { forgetWarnings } from '#src/engines/errors/warnings.js';
 import { jsonSerializer } from '#src/engines/values/serializer.js';
 import { ownConnections } from '../conformance/redis-world.js';
 import { SentinelServers } from '../conformance/sentinel-world.js';
@@ -365,10 +366,16 @@ for (const program of ['valkey-server', 'redis-server']) {
       await server.beginLoss();
       await server.changeHistory();
       await restrict();
+      const codes: unknown[] = [];
+      const onWarning = (warning: Error) => codes.push(Object(warning).code);
+      process.on('warning', onWarning);
+      t.onTestFinished(() => void process.off('warning', onWarning));
+      forgetWarnings();
       const restricted = await opener(t, { url: server.url.replace('//', '//app:secret@') })('a:');
       assert.equal(await restricted.getOrLoad('key', () => 'new'), 'old');
       await store(restricted, 'other', 1);
       assert.equal(await restricted.get('other'), 1);
+      assert.ok(codes.includes('NUTHATCH_FAILOVERS_UNSEEN'), codes.join());
 
       const options = { serializer: jsonSerializer, leaseMs: 1_000 } as const;
       for (const keepAfterFailover of [true, false]) {

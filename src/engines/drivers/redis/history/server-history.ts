@@ -13,6 +13,7 @@ import type { Reply } from '../../../../resp/index.js';
 import { replyToString } from '../../../connection/reply-text.js';
 import { utf8Text } from '../../../connection/string-decoders.js';
 import { ReplyFailure } from '../../../errors/errors.js';
+import { warnOnce } from '../../../errors/warnings.js';
 import { leaseClock, leftMs } from '../../../time/time-source.js';
 import { ID_DIGITS, infoScript } from '../lua/history.js';
 import type { RedisDriverParts } from '../redis-driver-parts.js';
@@ -25,6 +26,8 @@ const FIRST_PAUSE_MS = 2_000;
 const MAX_PAUSE_MS = 600_000;
 const NEVER = Number.NEGATIVE_INFINITY;
 const NO_ARGUMENTS: readonly string[] = [];
+const HIDDEN =
+  'The server does not show its replication ID, so a restart or a failover can bring deleted values back. Allow INFO for your user, with the ACL rule +info. To accept the risk, set keepAfterFailover: true.';
 
 /** The error with which a script asks for a verdict (see lua/history.ts). */
 export interface Doubt {
@@ -230,7 +233,10 @@ export class ServerHistory {
   #setChecked(isChecked: boolean): void {
     this.isChecked = isChecked;
     if (isChecked) this.#pauses.reset();
-    else this.#dueMs = this.#parts.time.now() + this.#pauses.nextMs();
+    else {
+      this.#dueMs = this.#parts.time.now() + this.#pauses.nextMs();
+      warnOnce({ code: 'FAILOVERS_UNSEEN', message: HIDDEN });
+    }
   }
 
   #forget(): void {
