@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import dns from 'node:dns';
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { createServer as createTlsServer } from 'node:tls';
@@ -31,5 +32,15 @@ test('an expired certificate is not taken for one from an unknown authority', as
   await assert.rejects(NodeConnection.connect({ host: '127.0.0.1', port, tls }, 60_000), {
     kind: 'certificate-expired',
     brief: 'its certificate has expired',
+  });
+});
+
+test('a lookup without an answer is blamed on DNS', async (t) => {
+  const lookup = vi.spyOn(dns, 'lookup').mockImplementation(() => {});
+  t.onTestFinished(() => {
+    for (const call of lookup.mock.calls) Object(call.at(-1))(new Error('The test has ended.'));
+  });
+  await assert.rejects(NodeConnection.connect({ host: 'slow.invalid', port: 20_001 }, 50), {
+    advice: /^DNS has not answered/,
   });
 });

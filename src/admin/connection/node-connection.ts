@@ -7,7 +7,7 @@
  */
 import type { Socket } from 'node:net';
 import { addressText, type Block, readableSeconds } from '../../base/index.js';
-import { openSocket } from '../../engines/connection/open-socket.js';
+import { isResolving, openSocket } from '../../engines/connection/open-socket.js';
 import { SocketWriter } from '../../engines/connection/socket-writer.js';
 import { NEED_MORE, READY, type Reply, ReplyReader } from '../../resp/index.js';
 import { ConnectionError } from './node-errors.js';
@@ -115,7 +115,9 @@ export class NodeConnection {
     }
     return new ConnectionError('out-of-reach', this.#target, `Could not connect to ${address} ${within}.`, {
       brief: `cannot be reached ${within}`,
-      advice: 'Check that the address is correct and that no firewall blocks it.',
+      advice: isResolving(this.#socket)
+        ? 'DNS has not answered the lookup of its name. Check the name servers of this machine, or pass an IP address.'
+        : 'Check that the address is correct and that no firewall blocks it.',
     });
   }
 
