@@ -38,6 +38,7 @@ import { FlushScheduler } from './replication/flush-scheduler.js';
 import { RefusalLog } from './replication/refusal-log.js';
 import { encodeToSend, ReplicationDecoder } from './replication/replication-codec.js';
 import { backlogBudget, ShardStore, type ShardStoreNode } from './replication/shard-store.js';
+import { SlowReplicas } from './replication/slow-replicas.js';
 import { handOver, waitForHeldReplies } from './run-hand-over.js';
 
 const TICK_MS = 50;
@@ -80,6 +81,7 @@ export class ShardHost implements ClusterMember {
   readonly #balancer: PrimaryBalancer;
   readonly #decoder = new ReplicationDecoder();
   readonly #refusals: RefusalLog;
+  readonly #slowReplicas: SlowReplicas;
   readonly #publications: Publications;
   readonly #outbox: Outbox<Message>;
   /** Attach requests to be answered in the next turn of the loop. */
@@ -105,6 +107,7 @@ export class ShardHost implements ClusterMember {
     this.streams = streams;
     this.self = agent.self;
     this.#refusals = new RefusalLog(agent.log);
+    this.#slowReplicas = new SlowReplicas(agent.log);
     const backlogBytes = backlogBudget(node.store.maxBytes);
     this.#store = new ShardStore(node, backlogBytes);
     this.#store.onChanged = () => this.#flushes.wrote(this.#store.changeCount);
@@ -306,6 +309,7 @@ export class ShardHost implements ClusterMember {
     this.#heldLease = holdsLease;
     if (isLost) this.listener.changed();
     this.flush();
+    this.#slowReplicas.tick(this.followers, this.offset, nowMs, this.#stalledMs);
     const successor = this.#balancer.tick(this.topology, this.#clocks());
     if (successor !== undefined) void this.#balance(successor);
     if (!this.#isQuiet()) this.#stayAlert();
