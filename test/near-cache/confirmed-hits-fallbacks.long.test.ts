@@ -170,16 +170,15 @@ describeOn(['redis-server', 'valkey-server'], (port) => {
       }));
   }
 
-  for (const rule of [
-    '-client|tracking',
-    '-client|caching',
-    '-role',
-    '-latency',
-    '-touch',
-    '-@write',
-    '-@dangerous',
-  ])
+  for (const rule of ['-client|tracking', '-client|caching', '-role', '-latency', '-touch', '-@write'])
     test(`for a user with ${rule}`, () => assertFallsBack(port(), (scene) => asUser(scene, port(), rule)));
+
+  // Without INFO, the cache warns that it cannot notice failovers, unless the application accepts that.
+  test('for a user with -@dangerous', () =>
+    assertFallsBack(port(), async (scene) => ({
+      ...(await asUser(scene, port(), '-@dangerous')),
+      keepAfterFailover: true,
+    })));
 
   test('with latency-tracking no', () =>
     assertFallsBack(port(), async (scene) => {
