@@ -58,6 +58,50 @@ test('a slow loader keeps its load lease by renewing it', async () => {
   assert.equal(waiter.value, 1);
 });
 
+test('a loader that hangs in one process delays the others only once', async () => {
+  const world = new CacheWorld();
+  const [hung, a, b] = [world.cache(), world.cache(), world.cache()];
+  const database = new Database(world, 10);
+  watch(hung.getOrLoad('k', new Database(world, 60_000).load));
+  await world.pass(100);
+  const first = watch(a.getOrLoad('k', database.load));
+  await world.pass(4_000);
+  const second = watch(b.getOrLoad('k', database.load));
+  await world.pass(1_100);
+  const third = watch(a.getOrLoad('k', database.load));
+  await world.pass(5);
+  assert.deepEqual([first.value, second.value, third.value, database.queries], [1, 1, 1, 2]);
+});
+
+for (const [what, ms, failure] of [
+  ['is slow too', 1_500, undefined],
+  ['fails', 10, new Error('wrong password')],
+] as const)
+  test(`a read that stops waiting leaves a slow load its lease if its own loader ${what}`, async () => {
+    const world = new CacheWorld();
+    const [a, b] = [world.cache(), world.cache()];
+    const own = new Database(world, ms);
+    own.failure = failure;
+    watch(a.getOrLoad('k', new Database(world, 8_000).load));
+    await world.pass(100);
+    watch(b.getOrLoad('k', own.load));
+    await world.pass(8_000);
+    assert.deepEqual([own.queries, a.stats().fills], [1, 1]);
+  });
+
+test('a value that is stored while a read has stopped waiting stays fresh', async () => {
+  const world = new CacheWorld();
+  const [a, b] = [world.cache(), world.cache()];
+  const database = new Database(world, 500);
+  watch(a.getOrLoad('k', new Database(world, 5_300).load));
+  await world.pass(100);
+  watch(b.getOrLoad('k', database.load));
+  await world.pass(6_000);
+  const later = watch(b.getOrLoad('k', database.load));
+  await world.pass(5);
+  assert.deepEqual([later.value, database.queries], [1, 1]);
+});
+
 test('all waiting callers get the same error, and so do callers within `errorTtl`, with one call of the loader', async () => {
   const world = new CacheWorld();
   const database = new Database(world, 50);

@@ -39,6 +39,7 @@ import { EarlyRefreshes } from './early-refreshes.js';
 import { markFailure } from './failure-marks.js';
 import { Fallbacks } from './fallbacks.js';
 import { GroupTurns } from './group-turns.js';
+import { revokeIfHung } from './hung-loads.js';
 import { joinLoad } from './join-load.js';
 import type { LoadLease } from './lease-holder.js';
 import { lineageOfHit } from './lineage.pure.js';
@@ -181,7 +182,7 @@ export class GetOrLoad {
     lease?: LoadLease,
     previous?: Previous,
   ): Promise<void> {
-    const { fills, local, time } = this.#cache;
+    const { dispatcher, fills, local, time } = this.#cache;
     const { results } = this;
     let loaded: Loaded;
     try {
@@ -198,6 +199,7 @@ export class GetOrLoad {
     } catch (error) {
       return this.#onLoaderError(load, ending, lease, previous, error);
     }
+    revokeIfHung(dispatcher, load.key, load.awaitedMs, loaded.loadMs);
     if (load.isSettled) return fills.fillInBackground(load, lease, loaded, answer);
     // The callers that have joined after the read was sent receive the result only if the server agrees to store it.
     if (lease !== undefined) local.flights.filling(load);

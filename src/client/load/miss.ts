@@ -6,7 +6,7 @@
  *                    callers wait. If the server has no room for another load lease, wait for room as for another process.
  *   wait, stale      Within `staleWhileRevalidate`, return the stale value. Otherwise, wait for the process that is
  *                    loading, and ask again. Stop waiting after `waitTimeout`, or if several loads have stored nothing
- *                    (contended-keys.pure.ts). Then return a stale value within `staleIfError`, or bypass the cache.
+ *                    (contended-keys.pure.ts). Then return a stale value within `staleIfError`, or bypass the cache (hung-loads.ts).
  *   failed           A call with `errorTtl` has just failed, and the server grants no load lease. Reject with LOAD_FAILED if
  *                    this call has `errorTtl` too, and bypass the cache otherwise.
  *   unreadable hit   Mark the value as stale, and ask again (reload-unreadable.ts).
@@ -62,6 +62,8 @@ export class Miss {
   #sequence: number;
   /** The number of loads that have stored nothing while this read was waiting. It is undefined until the first answer. */
   #awaitedLoads: number | undefined;
+  /** Since when this read has been waiting for the load that is running now. */
+  #awaitedSinceMs: number | undefined;
   #hasWaited = false;
   #hasAwaitedFailure = false;
   /** True if this read has found an unreadable value, and has reported it. */
@@ -102,7 +104,7 @@ export class Miss {
       mayWait: leftMs > 0 && this.#awaitedLoads <= MAX_AWAITED_LOADS,
       mayFallBack: isFallback,
     });
-    if (step === 'bypass') return steps.bypass(load, 'bypassed');
+    if (step === 'bypass') return this.#giveUp();
     if (step === 'wait') {
       const backOffMs = waitsForRoom ? (time.now() - this.#startMs) * ROOM_BACK_OFF : 0;
       return this.#waitAndAskAgain(answer, Math.min(leftMs, answer.leaseMs + SLACK_MS + backOffMs));
@@ -210,11 +212,18 @@ export class Miss {
     return withSoftTimeout(loading, load.request, this.#cache.time, onTimeout);
   }
 
+  #giveUp(): Promise<void> | void {
+    if (this.#awaitedSinceMs !== undefined)
+      this.#load.awaitedMs = this.#cache.time.now() - this.#awaitedSinceMs;
+    return this.#steps.bypass(this.#load, 'bypassed');
+  }
+
   /** Waits until the other process's load has finished, or until it is time to ask again. */
   async #waitAndAskAgain(previous: Answer, sleepMs: number): Promise<void> {
     const { batchTimers, cycles, dispatcher, reporter, time, waiters } = this.#cache;
     const load = this.#load;
     reporter.counts.waits++;
+    if (!hasNoRoom(previous)) this.#awaitedSinceMs ??= time.now();
     this.#hasWaited = load.isLoading = true;
     for (const caller of [...load.callers]) cycles.rejectIfInCycle(caller);
     // The keys of a batch wake together, so that they ask again together.
@@ -238,6 +247,7 @@ export class Miss {
   async #countAwaitedLoad({ token }: Answer): Promise<void> {
     const { dispatcher, local, time } = this.#cache;
     const { key } = this.#load;
+    this.#awaitedSinceMs = undefined;
     this.#hasAwaitedFailure = token === undefined && (await hasFailureMark(dispatcher, key));
     this.#awaitedLoads = this.#hasAwaitedFailure ? 0 : (this.#awaitedLoads ?? 0) + 1;
     if (this.#hasAwaitedFailure) local.contended.reset(key);

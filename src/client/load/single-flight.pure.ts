@@ -66,12 +66,14 @@ export class Load<Caller extends LoadCaller<Caller>> {
   isPrivate = false;
   /** How the load enters its loader group. It is urgent if its callers have already waited for a turn or an abandoned load. An error sheds it. */
   admission: 'normal' | 'urgent' | 'unlimited' | Error = 'normal';
-  /** True while the callers are waiting for a loader. The code that runs the load sets this field and the next three. */
+  /** True while the callers are waiting for a loader. The code that runs the load sets this field and the next four. */
   isLoading = false;
   /** True if a loader is among the first callers. */
   isNested = false;
   /** What a loader that reads the result inherits from it. */
   lineage: Lineage | undefined = undefined;
+  /** How long the read had waited for one load of another process when it gave up (hung-loads.ts). */
+  awaitedMs = 0;
   /** The permit of the loader that has been started for this load. After an invalidation, one key can have several loads. */
   loader: unknown = undefined;
   /** Its place in the list of blocked-callers.ts. */
