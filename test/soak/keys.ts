@@ -40,6 +40,10 @@ export const pageKey = (id: number): string => `${groupPrefix(id)}page`;
 export const priceKey = (id: number): string => `price:${id}`;
 export const userKey = (id: number): string => `user:${id}`;
 export const teamKey = (id: number): string => `team:${groupOf(id)}`;
+/** The keys of all values that are built from others. */
+export const BUILT_KEYS = Array.from({ length: ROWS / GROUP_ROWS }, (_, group) => group * GROUP_ROWS).flatMap(
+  (id) => [pageKey(id), teamKey(id)],
+);
 export const idIn = (key: string): number => Number(key.split(':').at(-1));
 
 /** Low IDs are so popular that processes miss them together. High ones rest for long enough to be evicted. */

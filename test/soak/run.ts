@@ -160,6 +160,11 @@ async function recover({ engine, application, writers, plainClient, journal }: W
     ].filter((text) => text !== false);
   if (!(await becomesTrue(() => unmet().length === 0, RECOVERY)))
     journal.fail('no recovery', () => unmet().join('\n'));
+  // The first write to a node that has taken over keys deletes all values that are built from others. That belongs to the fault.
+  const hasWritten = async (): Promise<boolean> =>
+    (await application.order('writeToAllShards', 0)) !== undefined;
+  if (!(await becomesTrue(hasWritten, RECOVERY)))
+    journal.fail('no recovery', () => 'A shard accepts no writes.');
 }
 
 function isHealthy(status: Status | undefined, sinceMs: number): boolean {

@@ -82,6 +82,7 @@ const methods = {
   deleteByTag: (id: number) => cache.deleteByTag(groupTag(id)),
   deleteByPrefix: (id: number) => cache.deleteByPrefix(groupPrefix(id)),
   caughtUp: () => followed.caughtUp(),
+  writeToAllShards: () => cache.deleteMany(Array.from({ length: 100 }, (_, at) => `unused:${at}`)),
 };
 
 const calls = new Set<{ readonly startMs: number }>();

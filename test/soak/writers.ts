@@ -9,6 +9,7 @@ import type { Application } from './application.js';
 import type { Journal } from './journal.js';
 import { type Change, type Judge, nowMs } from './judge.js';
 import {
+  BUILT_KEYS,
   drawId,
   GRACE_MS,
   idsInGroupOf,
@@ -37,8 +38,13 @@ const WRITES: readonly Write[] = [
   { method: 'expire', weight: 15, table: 'prices', keysOf: (id) => [priceKey(id)] },
   { method: 'deleteMany', weight: 20, table: 'items', keysOf: (id) => [pageKey(id), itemKey(id)] },
   { method: 'deleteByTag', weight: 15, table: 'items', keysOf: groupKeys },
-  // This one is rare, because it empties the near cache of its process.
-  { method: 'deleteByPrefix', weight: 1, table: 'items', keysOf: groupKeys },
+  // This one is rare, because it empties the near cache of its process, and deletes all values that are built from others.
+  {
+    method: 'deleteByPrefix',
+    weight: 1,
+    table: 'items',
+    keysOf: (id) => [...new Set([...groupKeys(id), ...BUILT_KEYS])],
+  },
   { method: 'caughtUp', weight: 20, table: 'users', keysOf: followedKeys },
   { method: 'maxLag', weight: 14, table: 'users', keysOf: followedKeys },
 ];
