@@ -99,7 +99,7 @@ test('at a distance and a fixed rate, latency and the round trip are measured', 
 });
 
 test('several tables are measured in one run', skipFor(skip), async () => {
-  const tables = ['libraries', 'situations', 'risks'];
+  const tables = ['reach', 'risks'];
   const output = await bench('--tables', tables.join(','), '--trace', trace, '--node', process.execPath);
   for (const table of tables) assert.equal(output.split(`The table of ${table}:`).length, 2, output);
   assert.doesNotMatch(output, /NaN|undefined|Infinity/);
