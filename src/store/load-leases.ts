@@ -407,6 +407,14 @@ export class LoadLeases {
     return good;
   }
 
+  /** Ends the lease of a load, whoever holds it, and returns whether there was one. */
+  revoke(db: number, key: Block, at: number, length: number, nowMs: number): boolean {
+    const record = this.records.current(leaseId(db, key, at, length), nowMs);
+    if (record?.state?.kind !== 'loading') return false;
+    this.records.end(record, 'freed');
+    return true;
+  }
+
   /** The lease lasts `leaseMs` from now. Returns whether the token is still valid. */
   renew(
     db: number,

@@ -48,6 +48,33 @@ export const failedLoads: Cases = {
     assert.equal((await b.read(key)).status, 'load');
   },
 
+  async 'another client can revoke the lease of a load, which wakes its waiters'(stage) {
+    const [a, b, c] = await stage.clients(3);
+    const key = stage.key();
+    const token = await a.lease(key);
+    assert.equal((await c.read(key)).status, 'wait');
+    assert.equal(await b.engine.revoke(key, DEADLINE_MS), true);
+    await c.hears('woken', key);
+    const next = await c.lease(key);
+    assert.deepEqual([await a.renew(key, token), await a.fill(key, token, 'late')], [false, false]);
+    assert.equal(await c.fill(key, next, 'next'), true);
+  },
+
+  async 'a revocation leaves values, their tags, errors and write-throughs as they are'(stage) {
+    const [a, b] = await stage.clients(2);
+    const [key, tag] = [stage.key(), newTag()];
+    const revoke = () => b.engine.revoke(key, DEADLINE_MS);
+    assert.equal(await revoke(), false);
+    const writing = String(await a.beginWrite(key));
+    assert.deepEqual([await revoke(), await a.fill(key, writing, 'value', { tags: [tag] })], [false, true]);
+    assert.deepEqual([await revoke(), await b.hit(key)], [false, 'value']);
+    assert.equal((await a.read(key, 'early')).status, 'refresh');
+    assert.deepEqual([await revoke(), await b.hit(key)], [true, 'value']);
+    await b.engine.invalidateTag(tag, 'delete', DEADLINE_MS);
+    await a.fail(key, await a.lease(key), 'why', 60_000);
+    assert.deepEqual([await revoke(), (await b.read(key)).status], [false, 'failed']);
+  },
+
   async 'a load that has found nothing deletes the stale value, but not a newer one'(stage) {
     const [a, b] = await stage.clients(2);
     const key = stage.key();

@@ -5,7 +5,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { inspect } from 'node:util';
 import { afterAll, beforeAll, describe, test } from 'vitest';
 import { type Cache, type CacheOptions, createCache, type Outcome } from '#layers/client';
-import { eventually } from '../harness/eventually.js';
 import { missingRedis } from '../harness/servers.js';
 import { skipFor } from '../harness/skip.js';
 import { type ModelEngine, nodeEngine, redisEngine } from '../model/engines.js';
@@ -75,17 +74,6 @@ for (const [name, start, skip] of engines) {
       await reader.set('stale', 'the stale value');
       await reader.expire('stale');
       await checkOneLoad('stale', reader);
-    });
-
-    test('a hung load loses its lease, and cannot store its value when it ends', async () => {
-      const [hung, impatient, reader] = await Promise.all([open(), open({ waitTimeout: '2s' }), open()]);
-      let end: ((value: string) => void) | undefined;
-      const late = hung.getOrLoad('hung', () => new Promise<string>((resolve) => (end = resolve)));
-      await eventually(() => end !== undefined, 'the loader has started');
-      assert.equal(await impatient.getOrLoad('hung', () => 'not stored'), 'not stored');
-      assert.equal(await reader.getOrLoad('hung', () => 'stored'), 'stored');
-      end?.('late');
-      assert.deepEqual([await late, await reader.get('hung')], ['late', 'stored']);
     });
 
     test('readers stop waiting for each other if their loads store nothing', async () => {

@@ -39,7 +39,7 @@ import { EarlyRefreshes } from './early-refreshes.js';
 import { markFailure } from './failure-marks.js';
 import { Fallbacks } from './fallbacks.js';
 import { GroupTurns } from './group-turns.js';
-import { revokeIfHung } from './hung-loads.js';
+import { isHung } from './hung-loads.pure.js';
 import { joinLoad } from './join-load.js';
 import type { LoadLease } from './lease-holder.js';
 import { lineageOfHit } from './lineage.pure.js';
@@ -199,7 +199,11 @@ export class GetOrLoad {
     } catch (error) {
       return this.#onLoaderError(load, ending, lease, previous, error);
     }
-    revokeIfHung(dispatcher, load.key, load.awaitedMs, loaded.loadMs);
+    // Errors are ignored, because `hardTimeout` ends a hung load too.
+    if (isHung(load.awaitedMs, loaded.loadMs))
+      void dispatcher.writes.add(
+        dispatcher.engine.revoke(load.key, dispatcher.deadlineMs).catch(() => false),
+      );
     if (load.isSettled) return fills.fillInBackground(load, lease, loaded, answer);
     // The callers that have joined after the read was sent receive the result only if the server agrees to store it.
     if (lease !== undefined) local.flights.filling(load);

@@ -52,6 +52,10 @@ export abstract class DelegatingEngine implements Engine {
     return this.delegate(key, deadlineMs, call, token);
   }
 
+  revoke(key: string, deadlineMs: number): Promise<boolean> {
+    return this.delegate(key, deadlineMs, (engine, ms) => engine.revoke(key, ms));
+  }
+
   renew(key: string, token: string, deadlineMs: number): Promise<boolean> {
     return this.delegate(key, deadlineMs, (engine, ms, lease = token) => engine.renew(key, lease, ms), token);
   }

@@ -18,7 +18,7 @@ import { type CommandTraits, Trait } from '../command-facts/command-traits.js';
 import { changesData, removesByOption, setsIfAbsent } from '../command-facts/data-changes.js';
 import type { Config } from '../config/config.js';
 import { NodeMode, type Session } from '../connection/session.js';
-import { storesWithoutLease } from '../dispatch/lease-tokens.js';
+import { hasWildcardToken } from '../dispatch/lease-tokens.js';
 import type { Leases } from '../keyspace/lease-sessions.js';
 import type { DeleteDelays } from './delete-delays.js';
 import { HeldReplies, type HeldRepliesNode, NO_HOLDER, NO_REPLICA } from './held-replies.js';
@@ -230,7 +230,7 @@ function kindOf(command: CommandTraits, request: Request): WriteKind {
   if ((flags & Trait.TAKES_AWAY) !== 0 || removesByOption(command, request)) return 'invalidation';
   if ((flags & Trait.ADDS) === 0) return setsIfAbsent(command, request) ? 'lock' : 'plain';
   // `LEASE.FILL key *` stores a value after a database write, so the older value must not be read anywhere afterwards.
-  return storesWithoutLease(request) ? 'invalidation' : 'fill';
+  return hasWildcardToken(request) ? 'invalidation' : 'fill';
 }
 
 const NO_KEYS: readonly string[] = [];

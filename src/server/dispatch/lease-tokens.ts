@@ -2,11 +2,10 @@
 import type { Request } from '../../resp/index.js';
 
 const MAX_TOKEN_BYTES = 64;
-/** A client sends this instead of a token to store a value unconditionally. */
 const ANY = '*';
 
-/** Returns whether a LEASE.FILL stores its value without a load lease. */
-export function storesWithoutLease(request: Request): boolean {
+/** With this token, LEASE.FILL stores its value without a load lease, and LEASE.FAIL ends the load of any client. */
+export function hasWildcardToken(request: Request): boolean {
   return request.is(2, ANY);
 }
 

@@ -129,6 +129,12 @@ export class MemoryDriver implements Engine {
     );
   }
 
+  revoke(key: string): Promise<boolean> {
+    return this.#runOn(key, (block, length, nowMs) =>
+      this.#memory.leases.revoke(DB, block, 0, length, nowMs),
+    );
+  }
+
   renew(key: string, token: string): Promise<boolean> {
     return this.#runOn(key, (block, length, nowMs) =>
       this.#memory.leases.renew(DB, block, 0, length, token, this.#leaseMs, nowMs),

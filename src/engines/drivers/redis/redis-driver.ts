@@ -52,8 +52,8 @@ import { putScript } from './lua/put.js';
 import { readScript } from './lua/read.js';
 import { removeIfLeasedScript, removeScript } from './lua/remove.js';
 import { renewScript } from './lua/renew.js';
-
 import { DELETED_TAG_MS, isMarked, reportingMarks } from './lua/report-marks.js';
+import { revokeScript } from './lua/revoke.js';
 
 import { OutdatedLoads, type StaleEntry } from './outdated-loads.js';
 
@@ -469,6 +469,14 @@ export class RedisDriver implements Engine {
       throw problem;
     };
     return this.#writeUnderLease(failScript, key, token, args, deadlineMs).catch(failed);
+  }
+
+  revoke(key: string, deadlineMs: number): Promise<boolean> {
+    const take = (reply: Reply): boolean => {
+      this.waits.changed(key);
+      return this.#counted(key, reply, PLAIN_WRITE) === 1;
+    };
+    return this.#scripts.run(revokeScript, key, [], { deadlineMs, take });
   }
 
   async renew(key: string, token: string, deadlineMs: number): Promise<boolean> {

@@ -28,7 +28,7 @@ import type { Config } from '../../config/config.js';
 import type { Clock } from '../../config/options.js';
 import type { Session } from '../../connection/session.js';
 import type { Waits } from '../../dispatch/blocked-clients.js';
-import { storesWithoutLease } from '../../dispatch/lease-tokens.js';
+import { hasWildcardToken } from '../../dispatch/lease-tokens.js';
 import type { Pauses } from '../../dispatch/pauses.js';
 import type { Leases } from '../../keyspace/lease-sessions.js';
 import type { Tracking } from '../../keyspace/tracking.js';
@@ -229,7 +229,7 @@ export class Gate implements MemberListener {
     const changes = (flags & Trait.CHANGES) !== 0;
     const error = this.#errorFor(session, slot, flags, changes);
     // An unconditional store must not be skipped, so the client is told to try again.
-    return error === clusterErrors.fillRefused && storesWithoutLease(request) ? clusterErrors.noLease : error;
+    return error === clusterErrors.fillRefused && hasWildcardToken(request) ? clusterErrors.noLease : error;
   }
 
   #unusualRoutingError(session: Session, command: CommandTraits, request: Request): ClusterError | undefined {

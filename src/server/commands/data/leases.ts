@@ -4,7 +4,7 @@ import type { CommandName, ReplyWriter, Request } from '../../../resp/index.js';
 import { type LeaseAnswer, type Loaded, MAX_KEY_BYTES, needsLease, type Ref } from '../../../store/index.js';
 import type { BlockedCommand } from '../../connection/session.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
-import { storesWithoutLease, tokenArgument } from '../../dispatch/lease-tokens.js';
+import { hasWildcardToken, tokenArgument } from '../../dispatch/lease-tokens.js';
 import { integerArgument } from '../arguments.js';
 import { errors, fail } from '../errors.js';
 import { deleteKey } from './keys.js';
@@ -65,7 +65,7 @@ export const leaseHandlers = {
     if (what === undefined) return out.integer(0);
     const { table } = node.leases;
     const isNew = isNewKey(session, request, 1);
-    const outcome = storesWithoutLease(request)
+    const outcome = hasWildcardToken(request)
       ? table.put(session.db, block, starts[1], lengths[1], what)
       : table.fill(session.db, block, starts[1], lengths[1], token, what, node.clock.monotonicMs());
     if (outcome === 'accepted') {
@@ -105,7 +105,9 @@ export const leaseHandlers = {
     const now = node.clock.monotonicMs();
     const token = tokenArgument(request, 2);
     const { table } = node.leases;
-    const good = table.fail(session.db, block, starts[1], lengths[1], token, error, errorMs, now, tags);
+    const good = hasWildcardToken(request)
+      ? table.revoke(session.db, block, starts[1], lengths[1], now)
+      : table.fail(session.db, block, starts[1], lengths[1], token, error, errorMs, now, tags);
     // A 1 confirms that the key has not been invalidated, which only the holder of the write lease can know.
     out.integer(good && node.gate?.member.holdsLease() !== false ? 1 : 0);
   },
@@ -467,7 +469,7 @@ function parseFillOptions(session: CommandSession, request: Request): boolean {
       fill.keeps = true;
       continue;
     }
-    if (request.is(i, 'IFSAME') && storesWithoutLease(request)) {
+    if (request.is(i, 'IFSAME') && hasWildcardToken(request)) {
       fill.isIfSame = true;
       continue;
     }

@@ -20,7 +20,7 @@ type Operation =
   | { kind: 'write'; key: number; leaseMs: number }
   | { kind: 'fill' | 'fail' | 'renew'; grant: number; ms: number; entry: Entry }
   | { kind: 'put'; key: number; entry: Entry }
-  | { kind: 'markStale' | 'remove' | 'watch'; key: number }
+  | { kind: 'markStale' | 'remove' | 'revoke' | 'watch'; key: number }
   | { kind: 'foreign DEL' | 'foreign SET'; key: number }
   | { kind: 'foreign PEXPIRE'; key: number; ms: number }
   | { kind: 'foreign FLUSHALL' }
@@ -154,6 +154,11 @@ class World {
       case 'watch':
         assert.equal(await at.run('watch', key), Math.max(0, model.leaseMs(key)));
         return;
+      case 'revoke': {
+        const wasLoading = model.leases.revoke(0, Block.of(key), 0, 2, model.nowMs);
+        assert.equal(await at.run('revoke', key), wasLoading ? 1 : 0);
+        return;
+      }
       case 'markStale':
       case 'remove':
         return this.invalidate(op.kind, key);
@@ -267,7 +272,7 @@ const operation = fc.oneof(
   { weight: 3, arbitrary: fc.record({ kind: of('write'), key, leaseMs }) },
   { weight: 9, arbitrary: fc.record({ kind: of('fill', 'fail', 'renew'), grant, ms, entry }) },
   { weight: 2, arbitrary: fc.record({ kind: of('put'), key, entry }) },
-  { weight: 3, arbitrary: fc.record({ kind: of('markStale', 'remove', 'watch'), key }) },
+  { weight: 4, arbitrary: fc.record({ kind: of('markStale', 'remove', 'revoke', 'watch'), key }) },
   { weight: 2, arbitrary: fc.record({ kind: of('foreign DEL', 'foreign SET'), key }) },
   { weight: 1, arbitrary: fc.record({ kind: of('foreign PEXPIRE'), key, ms: leaseMs }) },
   { weight: 1, arbitrary: fc.record({ kind: of('foreign FLUSHALL') }) },

@@ -20,6 +20,7 @@ import { putScript } from './put.js';
 import { readScript } from './read.js';
 import { removeScript } from './remove.js';
 import { renewScript } from './renew.js';
+import { revokeScript } from './revoke.js';
 
 const TEXT = { decode: utf8Text, deadlineMs: PATIENCE_MS };
 const UNTAGGED_PUT = 5;
@@ -32,6 +33,7 @@ export const scripts = {
   fill: fillScript,
   fail: failScript,
   renew: renewScript,
+  revoke: revokeScript,
   markStale: markStaleScript,
   beginWrite: beginWriteScript,
   put: putScript,
