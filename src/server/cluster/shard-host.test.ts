@@ -179,3 +179,29 @@ test('INFO counts full syncs, and accepted and refused partial ones', async () =
   await told.member.close();
   assert.match(info, /sync_full:2\r\nsync_partial_ok:1\r\nsync_partial_err:1\r\n/);
 });
+
+test('a primary logs a replica that confirms a write late', async (t) => {
+  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval', 'hrtime', 'Date'] });
+  t.onTestFinished(() => void vi.useRealTimers());
+  const log = recordingLog();
+  const told = new HostedNode(p, { log });
+  told.learn(twoShards());
+  told.grant({ shard: 1, epoch: 1 });
+  told.member.start();
+  const shard = { shard: 1, epoch: 1 };
+  told.hear(r, { kind: 'replication/attach', ...shard, held: { epoch: 0, offset: 0 }, replicaMs: 0 });
+  await nextTurn();
+  const warningsAfterWrite = (confirmMs: number): string[] => {
+    set(told, 'bar');
+    vi.advanceTimersByTime(confirmMs);
+    const sent = batches(told.sent);
+    const { session, clockMs } = sent[sent.length - 1];
+    const done = { session, clockMs, batches: sent.length, offset: told.member.offset, isComplete: true };
+    told.hear(r, { kind: 'replication/done', ...shard, ...done, replicaMs: clockMs });
+    vi.advanceTimersByTime(100);
+    return log.lines.filter((line) => line.includes(`Deletes are delayed by the replica ${r.node}`));
+  };
+  const counts = [100, 400].map((ms) => warningsAfterWrite(ms).length);
+  await told.member.close();
+  assert.deepEqual(counts, [0, 1]);
+});
