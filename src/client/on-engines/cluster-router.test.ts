@@ -4,6 +4,7 @@ import { Random } from '../../base/index.js';
 import { connectionDefaults } from '../../engines/connection/connection-options.js';
 import { eventually, ManualTime } from '../../engines/connection/fake-server.testkit.js';
 import type { Answer } from '../../engines/drivers/answer.js';
+import { returnAnswer } from '../../engines/drivers/engine.js';
 import { PAUSE_MS } from '../../engines/drivers/nuthatch/retry-refused.js';
 import { recordingListener } from '../../engines/drivers/recording-listener.testkit.js';
 import { type ClientError, ReplyFailure } from '../../engines/errors/errors.js';
@@ -150,6 +151,42 @@ test('a hit from a primary that has just lost its write lease waits for the succ
     time.advance(1_000);
     assert.equal((await outcome(read())).error?.code, 'BEHIND', 'at once');
     assert.equal(engine.cluster.stats()?.unleasedHits, 0);
+  });
+});
+
+test('a read goes on to the successor if the former primary answers after the client has learnt of the hand-over', async () => {
+  for (const mode of ['lease', 'look'] as const)
+    await withCluster(async (stage) => {
+      const { cluster, p, r, engine } = stage;
+      p.answer = () => undefined;
+      r.answer = () => HIT;
+      const reading = engine.read(KEY, mode, 600_000, returnAnswer);
+      await stage.passes(() => p.asked.length > 0, 'the former primary is asked');
+      learn(withPrimary(cluster.first(), 1), p, r);
+      await stage.passes(() => engine.cluster.stats()?.version === 2, 'the topology is learnt');
+      p.answerLate(hitAfter(5));
+      assert.equal((await lateOutcome(stage, reading)).value?.value, 'v');
+    });
+});
+
+test('a redirected read waits for the write lease of a primary that the topology does not list yet', async () => {
+  await withCluster(async (stage) => {
+    const { p, r, read } = stage;
+    p.answer = () => `-MOVED 1 127.0.0.1:${r.port}\r\n`;
+    const replies = [hitAfter(5), HIT];
+    r.answer = () => replies.shift();
+    assert.equal((await lateOutcome(stage, read())).value?.value, 'v');
+  });
+});
+
+test('a missing write lease from long ago does not make a new pause look like an outage', async () => {
+  await withCluster(async (stage) => {
+    const replies = [array('wait', 100, 5), hitAfter(5), HIT];
+    stage.p.answer = () => replies.shift();
+    assert.equal((await outcome(stage.read())).value?.status, 'wait');
+    const endMs = stage.time.now() + 6_000;
+    await stage.passes(() => stage.time.now() > endMs, 'six seconds have passed');
+    assert.equal((await lateOutcome(stage, stage.read())).value?.value, 'v');
   });
 });
 

@@ -2,7 +2,7 @@
  * Tracks how long each node has been failing to acknowledge invalidations. A caller normally waits for retries, because
  * the next retry may succeed. Once a node has been failing for longer than a caller would wait, the node counts as
  * down. Further callers are then rejected after one attempt. A node counts as down immediately if it refuses the
- * client, for example because of a wrong password. cluster/write-pauses.ts tracks refused writes in the same way.
+ * client, for example because of a wrong password. The cluster router tracks refused writes and missing write leases in the same way.
  *
  * - An outage starts with a failed attempt. It ends with an acknowledgement, or after FORGOTTEN_MS without any attempt.
  * - A new process does not know about an existing outage, so its first invalidations wait for the full time.
@@ -41,7 +41,7 @@ export class Outages {
   }
 
   acknowledged(node: number): void {
-    this.#outages.delete(node);
+    if (this.#outages.size > 0) this.#outages.delete(node);
   }
 
   sinceMs(node: number, nowMs: number): number | undefined {

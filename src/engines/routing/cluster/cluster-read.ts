@@ -185,7 +185,10 @@ export class ClusterRead<R> implements ReadHandler<R> {
         .catch(() => {
           // The load lease expires by itself.
         });
-    const isPausing = isListedAsPrimary && this.#context.hasJustLostWriteLease(this.#node);
+    // The topology may have learnt of a hand-over before this answer, or may not know yet what a redirection has said.
+    const isPausing = isListedAsPrimary
+      ? this.#context.hasJustLostWriteLease(this.#node)
+      : this.#node === this.#askedPrimary || this.#redirections > 0;
     return isPausing ? this.#waitForWriteLease(answer) : this.#endWith(answer);
   }
 

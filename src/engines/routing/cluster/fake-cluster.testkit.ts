@@ -51,6 +51,7 @@ export class FakeNode {
   readonly #sockets = new Set<Socket>();
   readonly #subscribed = new Set<Socket>();
   #pinged: Socket[] = [];
+  #lastAsker: Socket | undefined;
 
   private constructor(server: Server, port: number) {
     this.#server = server;
@@ -76,6 +77,11 @@ export class FakeNode {
   /** Pushes the keys that may be read from all copies. */
   pushHotKeys(...keys: readonly string[]): void {
     for (const socket of this.#subscribed) socket.write(`>2\r\n${bulk('copies')}${array(...keys)}`);
+  }
+
+  /** Sends the reply to the last read, which `answer` has left unanswered. */
+  answerLate(reply: string): void {
+    this.#lastAsker?.write(reply);
   }
 
   get heldPings(): number {
@@ -120,6 +126,7 @@ export class FakeNode {
       while (reader.next() === READY) {
         const words = (reader.reply as Reply<string>[]).map(String);
         if (words[2] === 'PUSH') this.#subscribed.add(socket);
+        if (words[0] === 'LEASE.GET') this.#lastAsker = socket;
         const isHeld = words[0] === 'PING' && this.holdsPings;
         if (isHeld) this.#pinged.push(socket);
         const reply = isHeld ? undefined : (this.replies(words) ?? this.#reply(words));
