@@ -71,6 +71,8 @@ class Run {
     this.#endFaults();
     this.#db.users.membership ??= 'healed';
     world.delayMs = () => 1;
+    // A process looks for a switch only while it is in use, and invalidates all values when it finds one (see address-watch.ts).
+    await world.keepReading(this.#processes, 21_000);
     await world.pass(15_000);
     assert.deepEqual(this.#processes.map(({ role }) => role).sort(), ['reader', 'spare', 'waiting']);
     await world.finish(this.#processes[0].user(1, { ttl: '1d' }));
