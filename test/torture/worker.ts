@@ -84,7 +84,6 @@ async function run(): Promise<void> {
   answers.listen();
   const caches = openCaches();
   await Promise.all(caches.map((cache) => cache.ready()));
-  if (!order.hasFence && order.urls.length > 0) await caches[0].set('fence', 1);
   const errors = new Set<string>();
   for (const cache of caches) {
     cache.on('cacheError', ({ operation, error }) => {
@@ -152,8 +151,8 @@ function openCaches(): Cache[] {
     invalidationDeadline: INVALIDATION_DEADLINE,
     lease: LEASE_MS,
   } as const;
+  if (!order.hasFence) removeFence();
   if (order.urls.length > 0) {
-    if (!order.hasFence) removeFence();
     return [
       createCache({
         nodes: order.urls,
@@ -163,7 +162,6 @@ function openCaches(): Cache[] {
     ];
   }
   const memory = new CacheMemory({ maxBytes: 16 * 2 ** 20 });
-  if (!order.hasFence) removeFence(memory);
   return Array.from({ length: MEMORY_CACHES }, () => createCache({ memory, ...behavior }));
 }
 
