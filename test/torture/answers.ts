@@ -16,6 +16,8 @@ import { ClusterRouter } from '#src/engines/routing/cluster/cluster-router.js';
 
 export interface Heard {
   staleMs: number;
+  /** True if this process was already reading the key when the read began. */
+  readonly mayHaveJoined: boolean;
 }
 
 export class Answers {
@@ -69,8 +71,9 @@ export class Answers {
   }
 
   begins(key: string): Heard {
-    const heard = { staleMs: this.#unanswered.has(key) ? Number.POSITIVE_INFINITY : 0 };
     const all = this.#underWay.get(key);
+    const staleMs = this.#unanswered.has(key) ? Number.POSITIVE_INFINITY : 0;
+    const heard = { staleMs, mayHaveJoined: (all?.size ?? 0) > 0 };
     if (all === undefined) this.#underWay.set(key, new Set([heard]));
     else all.add(heard);
     return heard;

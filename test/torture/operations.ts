@@ -76,6 +76,8 @@ export class Operations {
   #eventNs = 0;
   /** With an error that no promise forbids. */
   failures = 0;
+  /** True if the near cache may serve a value for a while after its invalidation. */
+  hasLaggingNearCache = false;
   readonly #underWay = new Set<{ readonly operation: Operation; readonly key: number }>();
 
   constructor(
@@ -218,7 +220,9 @@ export class Operations {
     const { near } = cache.stats();
     let isNear = false;
     const reading = begin(name, (outcome) => {
-      isNear = outcome === 'near';
+      // A caller that has joined a read takes its hit if the near cache would serve that at once (see `offerHit`).
+      const sharesHit = outcome === 'hit' || outcome === 'wait';
+      isNear = outcome === 'near' || (sharesHit && heard.mayHaveJoined && this.hasLaggingNearCache);
     });
     // A confirmed hit is reported later, and counts from its call like a read from the server.
     const beganNs = isNear ? eventNs : startNs;

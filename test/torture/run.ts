@@ -194,6 +194,7 @@ class Torture extends WorkerHost<TortureWorker, WorkerOrder, WorkerReport> {
       crowds: isSmall,
       deadlineMs: losesNodes ? CLUSTER_DEADLINE_MS : DEADLINE_MS,
       near,
+      isNearExact: hasExactNearCaches(engine, near),
       hasFence,
       mutant,
     };

@@ -31,6 +31,7 @@ export interface WorkerOrder extends Identity {
   /** Of reads and fills. */
   readonly deadlineMs: number;
   readonly near: NearMode;
+  readonly isNearExact: boolean;
   readonly hasFence: boolean;
   readonly mutant: keyof typeof mutants | undefined;
 }
@@ -100,6 +101,7 @@ async function run(): Promise<void> {
     order.firstKey,
     order.keys,
   );
+  operations.hasLaggingNearCache = !order.isNearExact;
   const report = (isLast: boolean): void => {
     const untilNs = nowNs();
     const sum = (name: 'cacheErrors' | 'refusedFills' | 'around'): number =>

@@ -13,6 +13,7 @@
  *   failed      the loader was shed, timed out or met a cycle        error           error
  *   abandoned   the owner has left, or the error is only its own     read again      read again
  *
+ * Later callers also receive a hit that has entered the near cache, if that would serve it to them at once.
  * An error is only the owner's if its loader was canceled, or if it comes from a batch, where any other key may have caused it.
  * The result is a value or an error. A caller that receives an error always has the outcome 'error'.
  */

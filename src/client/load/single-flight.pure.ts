@@ -72,7 +72,7 @@ export class Load<Caller extends LoadCaller<Caller>> {
   isNested = false;
   /** What a loader that reads the result inherits from it. */
   lineage: Lineage | undefined = undefined;
-  /** How long the read had waited for one load of another process when it gave up (hung-loads.ts). */
+  /** How long the read had waited for one load of another process when it gave up (hung-loads.pure.ts). */
   awaitedMs = 0;
   /** The permit of the loader that has been started for this load. After an invalidation, one key can have several loads. */
   loader: unknown = undefined;
