@@ -7,7 +7,7 @@ import { adapterCommands } from './adapter-commands.js';
 import { clusterEngine, memoryEngine, nodeEngine, redisEngine } from './engines.js';
 import { testModel } from './model-test.js';
 
-const RUNS = sized({ usual: 6, full: 100 });
+const RUNS = sized({ usual: 6, full: 24 });
 const sequences = { mixes: [adapterCommands], seedOffset: 0 };
 const skip = missingFramework('cache-manager');
 

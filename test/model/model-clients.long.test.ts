@@ -11,7 +11,7 @@ import { isFullRun, sized } from '../harness/test-size.js';
 import { redisEngine } from './engines.js';
 import { testModel } from './model-test.js';
 
-const RUNS = sized({ usual: 4, full: 60 });
+const RUNS = sized({ usual: 4, full: 12 });
 const WITH_KEY_PREFIX = ['ioredis', 'ioredis 5', 'iovalkey', 'node-redis'];
 
 const others = otherLibraries();

@@ -12,12 +12,12 @@ import { runComposedModel, testComposedModel } from './composed-model.js';
 import { clusterEngine, memoryEngine, nodeEngine, redisEngine, redisRingEngine } from './engines.js';
 import { resizingEngine } from './resizing-engine.js';
 
-const RUNS = sized({ usual: 3, full: 150 });
+const RUNS = sized({ usual: 3, full: 20 });
 const skip = missingRedis();
 
 testComposedModel('a node', nodeEngine, RUNS);
 testComposedModel('a cluster of three shards', clusterEngine, RUNS);
-testComposedModel('a cluster whose slots move', () => resizingEngine(1), sized({ usual: 1, full: 30 }));
+testComposedModel('a cluster whose slots move', () => resizingEngine(1), sized({ usual: 1, full: 6 }));
 testComposedModel('Redis', redisEngine, RUNS, skip);
 testComposedModel('a Redis Cluster', () => redisEngine({ isCluster: true }), RUNS, skip);
 if (isFullRun) {

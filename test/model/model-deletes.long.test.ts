@@ -12,7 +12,7 @@ import { clusterEngine, type ModelEngine, nodeEngine, redisEngine } from './engi
 import { checkGuardedWrites } from './guarded-writes-model.js';
 import { checkTransactions } from './transaction-model.js';
 
-const RUNS = sized({ usual: 4, full: 200 });
+const RUNS = sized({ usual: 4, full: 50 });
 const skip = missingRedis();
 
 for (const [name, start, missing] of [

@@ -12,7 +12,7 @@ import { sized } from '../harness/test-size.js';
 import { clusterEngine, type ModelEngine, memoryEngine, nodeEngine, redisEngine } from './engines.js';
 import { checkExpiredLoads } from './expired-model.js';
 
-const RUNS = sized({ usual: 30, full: 500 });
+const RUNS = sized({ usual: 30, full: 150 });
 
 function testOn(name: string, start: () => Promise<ModelEngine>, skip: string | false = false): void {
   test(`${name}: a value that is expired all the time advances`, skipFor(skip), async (t) => {

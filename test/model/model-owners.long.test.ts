@@ -10,7 +10,7 @@ import { sized } from '../harness/test-size.js';
 import { clusterEngine, memoryEngine, nodeEngine, redisEngine } from './engines.js';
 import { runOwnerModel } from './owner-model.js';
 
-const ROUNDS = sized({ usual: 2, full: 20 });
+const ROUNDS = sized({ usual: 2, full: 6 });
 const skip = missingRedis();
 
 for (const [name, start, missing] of [

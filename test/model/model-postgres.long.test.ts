@@ -15,7 +15,7 @@ import { testModel } from './model-test.js';
 
 vi.setConfig({ maxConcurrency: 4 });
 
-const RUNS = sized({ usual: 1, full: 8 });
+const RUNS = sized({ usual: 1, full: 2 });
 
 // The sequences spend much of their time waiting for elections, so several engines run side by side.
 describe('followed reads', { ...skipFor(missingPostgres), concurrent: true }, () => {

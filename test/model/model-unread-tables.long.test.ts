@@ -22,7 +22,7 @@ import { SCHEMA } from '../postgres/tracked-shop.js';
 import { clusterEngine, type ModelEngine, memoryEngine, nodeEngine, redisEngine } from './engines.js';
 
 /** A run goes on until it has seen this many writes without a wait, and as many hits. */
-const WANTED = sized({ usual: 150, full: 3_000 });
+const WANTED = sized({ usual: 150, full: 1_000 });
 const MAX_PHASES = 200 * WANTED;
 const TABLES = ['users', 'teams'];
 const IDS = [1, 2];

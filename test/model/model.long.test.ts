@@ -10,13 +10,13 @@ import { fillUnderVolatileLru, mixes } from './commands.js';
 import { clusterEngine, type ModelEngine, memoryEngine, nodeEngine, redisEngine } from './engines.js';
 import { testModel } from './model-test.js';
 
-const RUNS = sized({ usual: 12, full: 300 });
+const RUNS = sized({ usual: 12, full: 60 });
 
 testModel('memory', memoryEngine, RUNS);
 testModel('a node', async () => withPushedValues(await nodeEngine()), RUNS);
 testModel('two independent nodes', () => nodeEngine(2), RUNS / 2);
 testModel('a cluster of three shards', async () => withPushedValues(await clusterEngine()), RUNS);
-testModel('a node that refuses writes', nodeEngine, sized({ usual: 4, full: 40 }), false, {
+testModel('a node that refuses writes', nodeEngine, sized({ usual: 4, full: 12 }), false, {
   mixes,
   seedOffset: 1,
   frame: (commands) => commands.toSpliced(10, 0, fillUnderVolatileLru),

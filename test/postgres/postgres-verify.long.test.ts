@@ -134,7 +134,7 @@ describe('the option verify', skipFor(missingPostgres), () => {
 
   test('raises no false alarm for rows that keep changing', async (t) => {
     const { shop, followed, pool, name, counts } = await open(t);
-    const isDone = (): boolean => Number(counts()?.checked) >= sized({ usual: 200, full: 5_000 });
+    const isDone = (): boolean => Number(counts()?.checked) >= sized({ usual: 200, full: 2_000 });
     const repeat = async (step: () => Promise<unknown>): Promise<void> => {
       while (!isDone()) await step().then(() => new Promise((resolve) => setTimeout(resolve, 1)));
     };

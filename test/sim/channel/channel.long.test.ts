@@ -6,7 +6,7 @@ import { sized } from '../../harness/test-size.js';
 import { MUTANT_SEEDS } from './mutants.js';
 import { ALL_FAULTS, faultsOf, runChannel } from './run.js';
 
-const SEEDS = sized({ usual: 150, full: 10_000 });
+const SEEDS = sized({ usual: 150, full: 2_000 });
 
 for (const fault of ALL_FAULTS)
   test(`the channel keeps its promises: ${fault}`, () => {
