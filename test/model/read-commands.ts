@@ -48,7 +48,11 @@ export const readCommands = {
     else recordPeek(world, view, call, key, atNode === 'nothing' ? undefined : atNode, tags);
     if (atNode === 'nothing' || atNode instanceof Error) return;
     const isFresh = atNode.state === 'fresh';
-    assert.equal(ageMs !== undefined, isFresh && atNode.leadMs > 0, `The age is ${ageMs}.`);
+    assert.equal(
+      ageMs !== undefined,
+      isFresh && atNode.leadMs > 0,
+      `The age is ${ageMs} for ${JSON.stringify(atNode)}.`,
+    );
     if (!world.isDisturbed) assert.equal(Array.isArray(tags), isFresh, `The tags are ${tags}.`);
   }),
 

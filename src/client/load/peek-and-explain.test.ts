@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
-import { test } from 'vitest';
+import { test, vi } from 'vitest';
+import { MemoryDriver } from '../../engines/drivers/memory/memory-driver.js';
 import { shortLivedTag } from '../../engines/index.js';
 import { CacheWorld } from '../cache-world.testkit.js';
 import { highestAgeMs, refreshLeadMs } from '../freshness/early-refresh.pure.js';
@@ -36,6 +37,23 @@ test('explain shows the age of a fresh value, and says what it cannot know', asy
   await cache.expire('k');
   const stale = await cache.explain('k');
   assert.deepEqual([stale.tags, stale.ageMs], ['unknown', undefined]);
+});
+
+test('explain knows the age of a value that was stored after the request had been sent', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache();
+  await cache.set('k', 1, { ttl: '1h' });
+  const answer = await world.cache().peek('k');
+  assert.ok(answer !== undefined);
+  const hit = { status: 'hit', isThere: true, value: 1, ms: answer.ms + 50, loadMs: answer.leadMs };
+  using _ = vi.spyOn(MemoryDriver.prototype, 'read').mockImplementation(async (_key, _mode, _ms, handler) => {
+    await new Promise<void>((resolve) => world.time.later(resolve, 50));
+    return handler.onAnswer(hit as never);
+  });
+  const explained = cache.explain('k');
+  await world.pass(60);
+  const { ageMs } = await explained;
+  assert.ok(ageMs !== undefined && ageMs <= 50, `The age is ${ageMs} ms.`);
 });
 
 test('the age is never too low, and too high by no more than documented', () => {

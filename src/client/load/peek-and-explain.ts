@@ -8,6 +8,7 @@ import {
   type KeyTags,
   RESERVED,
   SITES,
+  type TimeSource,
   tagIn,
   tagText,
   tagTextIn,
@@ -109,6 +110,7 @@ export interface InspectorOptions {
   readonly invalidator: { isPending(name: string): boolean };
   readonly codec: ValueCodec;
   readonly reporter: Reporter;
+  readonly time: TimeSource;
 }
 
 export class Inspector {
@@ -137,7 +139,8 @@ export class Inspector {
 
   /** See `Cache.explain`. */
   async explain(name: string, schema: Schema | undefined): Promise<Explanation> {
-    const { codec, dispatcher, invalidator, near, reporter } = this.#options;
+    const { codec, dispatcher, invalidator, near, reporter, time } = this.#options;
+    const askedMs = time.now();
     const key = reporter.keyOf(name);
     const isInvalidationPending = invalidator.isPending(name);
     const describe = (answer: Answer): Pick<Explanation, 'atNode' | 'tags' | 'builtFrom' | 'ageMs'> => {
@@ -147,7 +150,8 @@ export class Inspector {
         atNode: peekedOf(codec, answer, schema) ?? unreadableError(codec, key, answer, schema),
         tags: isFresh && answer.tags !== undefined ? shownTags(codec.prefix, answer.tags) : 'unknown',
         ...(isFresh && builtFrom(dispatcher.marks.tags, answer.tags ?? [])),
-        ageMs: isFresh ? highestAgeMs(answer.ms, answer.loadMs) : undefined,
+        // On Redis, the remaining time counts from the request, which may precede the write of the value.
+        ageMs: isFresh ? highestAgeMs(answer.ms - (time.now() - askedMs), answer.loadMs) : undefined,
       };
     };
     const entry = await dispatcher.ask(name, 'nested look').then(describe, (atNode: Error) => ({ atNode }));
