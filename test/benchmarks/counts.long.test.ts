@@ -1,4 +1,5 @@
-/** Keeps the path of a delete and of a plain miss short. Unlike times, these counts do not depend on the machine. */
+// @runs alone
+/** Keeps the path of a delete and of a plain miss short. Unlike times, these counts hardly depend on the machine, but load adds a little. */
 import assert from 'node:assert/strict';
 import { fileURLToPath } from 'node:url';
 import { test } from 'vitest';
