@@ -3,7 +3,7 @@
  * so every read elsewhere would wait for `waitTimeout`, query the database, and store nothing.
  *
  * A query that is slow for everybody must keep its lease, or its value would never be stored. A read therefore revokes the lease
- * only if its own loader has succeeded in a fraction of the time that it had waited for that one load. The next read then stores the value.
+ * only if its own loader has succeeded, and has taken a fraction of the time that the read had waited. The next read then stores the value.
  */
 
 /** A load counts as hung once it has taken this many times as long as another load of its key. */

@@ -185,7 +185,7 @@ export class ClusterRead<R> implements ReadHandler<R> {
         .catch(() => {
           // The load lease expires by itself.
         });
-    // The topology may have learnt of a hand-over before this answer, or may not know yet what a redirection has said.
+    // A hand-over is also in progress if the node was the primary when it was asked, or if a redirection has named it.
     const isPausing = isListedAsPrimary
       ? this.#context.hasJustLostWriteLease(this.#node)
       : this.#node === this.#askedPrimary || this.#redirections > 0;
